@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
@@ -14,9 +15,11 @@ const (
 )
 
 // move records a move as crontab --apply does.
-func (c *calendar) move(from, to string) {
-	job := core.InstalledJob{Key: "k", Schedule: to, Zone: "UTC", Attempts: 1,
-		Changed: true, MayMove: true, Previous: []core.ZonedSchedule{{Schedule: from, Zone: "UTC"}}}
+func (c *calendar) move(from, to string) { c.change(from, to, true) }
+
+func (c *calendar) change(from, to string, mayMove bool) {
+	job := core.InstalledJob{Key: "k", Schedule: to, Zone: schedule.Recorded(to, "").Zone(), Attempts: 1,
+		Changed: true, MayMove: mayMove, Previous: []core.ZonedSchedule{{Schedule: from, Zone: "UTC"}}}
 	testutil.Check(c.t, c.store.Open().Expect(c.t.Context(), []core.InstalledJob{job}))
 }
 
@@ -33,7 +36,7 @@ func TestOnlyTheHostThatWasLeftBehindWarns(t *testing.T) {
 			c.at(fmt.Sprint(day, " 03:00:01")).start(afterMove, onNew).wantDays(t, fmt.Sprint(day, " ")).want(t, 0)
 			c.at(fmt.Sprint(day, " 06:00:01")).start(beforeMove, onOld).wantDays(t, "").want(t, codeDone, movedTwinWarning)
 		}
-		c.lockrun("check").want(t, 0, `warning: a host was left behind by a move: old still starts "k" on the old schedule "CRON_TZ=UTC 0 6 `)
+		c.lockrun("check").want(t, 0, `warning: a host was left behind by a move: old started "k" on the old schedule "CRON_TZ=UTC 0 6 .* at .*-12T06:00:00Z; if `)
 		c.start(beforeMove, onOld+" --rerun").wantDays(t, "12 ")
 	}
 }
@@ -50,4 +53,45 @@ func TestCatchUpRunsNoTickWhoseTwinHasStarted(t *testing.T) {
 	// Only the 9th has had no run.
 	c.at("11 06:00:01").start(beforeMove, options).wantDays(t, "09 ")
 	c.at("12 03:00:01").start(afterMove, options).wantDays(t, "12 ")
+}
+
+func TestARolloutThatSpansATickIsNotReportedOnceFinished(t *testing.T) {
+	for _, later := range []string{"CRON_TZ=UTC 0 9 * * *", "CRON_TZ=Etc/GMT+3 0 6 * * *"} {
+		c := newCalendar(t)
+		c.at("08 06:00:01").start(beforeMove, "--attempts 1 --holder new").want(t, 0)
+		c.at("08 23:00:00").move(beforeMove, later)
+		c.at("09 06:00:01").start(beforeMove, "--attempts 1 --holder old").wantDays(t, "09 ")
+		c.at("09 09:00:01").start(later, "--attempts 1 --holder new").want(t, codeDone, "the job has moved")
+
+		c.at("09 12:00:00").move(beforeMove, later)
+		c.at("10 09:00:01").start(later, "--attempts 1 --holder new").wantDays(t, "10 ").want(t, 0)
+	}
+}
+
+func TestAnAppliedChangeDrawsNoWarning(t *testing.T) {
+	const otherZone = "CRON_TZ=Etc/GMT+3 0 6 * * *"
+
+	for _, tc := range []struct {
+		options  string
+		isMove   bool
+		warnings []string
+	}{
+		{options: ""},
+		{options: "--attempts 1", isMove: true},
+		{options: "--attempts 1", warnings: []string{"may run once per zone"}},
+	} {
+		c := newCalendar(t)
+		c.at("08 06:00:01").start(beforeMove, tc.options).want(t, 0)
+		c.at("08 23:00:00").change(beforeMove, otherZone, tc.isMove)
+		c.at("09 09:00:01").start(otherZone, tc.options).want(t, 0, tc.warnings...)
+	}
+
+	c := newCalendar(t)
+	c.at("08 06:00:01").start(beforeMove, "").want(t, 0)
+	c.at("08 12:00:00").move(beforeMove, afterMove)
+	for day := 9; day <= 16; day++ {
+		c.at(fmt.Sprintf("%02d 03:00:01", day)).start(afterMove, "").want(t, 0)
+	}
+	c.at("16 12:00:00").move(afterMove, beforeMove)
+	c.at("17 06:00:01").start(beforeMove, "").want(t, 0)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -15,47 +16,58 @@ import (
 
 // Expect implements core.Expecter.
 func (b *backend) Expect(ctx context.Context, jobs []core.InstalledJob) error {
-	type change struct {
-		core.InstalledJob
-		began time.Time // on the store's clock
-	}
+	var mu sync.Mutex
+	began := map[string]time.Time{} // by key, on the store's clock
 
-	byKey := map[string]*change{}
+	err := b.changeJobs(ctx, jobs, func(d *state.Document, job core.InstalledJob, at state.Moment) bool {
+		mu.Lock()
+		first := cmp.Or(began[d.Key], at.Now)
+		began[d.Key] = first
+		mu.Unlock()
+
+		remembered := d.Remember(job, first, at)
+		return d.Expect(job, at) || remembered
+	})
+	return b.store.Explain("record the schedules", err)
+}
+
+// PreviewMoves implements core.Expecter.
+func (b *backend) PreviewMoves(ctx context.Context, jobs []core.InstalledJob, now time.Time) (map[string]core.Move, error) {
+	var mu sync.Mutex
+	moves := map[string]core.Move{}
+
+	err := b.changeJobs(ctx, jobs, func(d *state.Document, job core.InstalledJob, _ state.Moment) bool {
+		if move := d.PreviewMove(job, now); move != nil {
+			mu.Lock()
+			defer mu.Unlock()
+			moves[d.Key] = *move
+		}
+		return false
+	})
+	return moves, b.store.Explain("read the schedules", err)
+}
+
+// changeJobs applies change to the document of each job, and writes those for which it returns true.
+// It calls change concurrently, and may call it again for the same job.
+func (b *backend) changeJobs(ctx context.Context, jobs []core.InstalledJob, change func(*state.Document, core.InstalledJob, state.Moment) bool) error {
+	byKey := map[string]core.InstalledJob{}
 	for _, job := range jobs {
 		if err := backends.CheckKey(job.Key); err != nil {
 			return err
 		}
-		byKey[job.Key] = &change{InstalledJob: job}
+		byKey[job.Key] = job
 	}
 
 	bounded, cancel := context.WithTimeout(ctx, b.store.Timeouts.Request)
 	defer cancel()
-
-	err := b.legacy.RequireMigratedOrUsed(bounded)
-	if err == nil {
-		err = b.store.ChangeAll(ctx, slices.Sorted(maps.Keys(byKey)), func(d *state.Document, at state.Moment) error {
-			c := byKey[d.Key]
-			c.began = cmp.Or(c.began, at.Now)
-
-			remembered := d.Remember(c.InstalledJob, c.began, at)
-			if !d.Expect(c.InstalledJob, at) && !remembered {
-				return storage.ErrUnchanged
-			}
-			return nil
-		})
-	}
-	return b.store.Explain("record the schedules", err)
-}
-
-// SkippableStart implements core.Expecter.
-func (b *backend) SkippableStart(ctx context.Context, job core.InstalledJob, tick time.Time) (twin *core.Twin, _ error) {
-	if err := backends.CheckKey(job.Key); err != nil {
-		return nil, err
+	if err := b.legacy.RequireMigratedOrUsed(bounded); err != nil {
+		return err
 	}
 
-	err := b.store.Change(ctx, job.Key, "", func(d *state.Document, _ state.Moment) error {
-		twin = d.SkippableStart(job, tick)
-		return storage.ErrUnchanged
+	return b.store.ChangeAll(ctx, slices.Sorted(maps.Keys(byKey)), func(d *state.Document, at state.Moment) error {
+		if !change(d, byKey[d.Key], at) {
+			return storage.ErrUnchanged
+		}
+		return nil
 	})
-	return twin, b.store.Explain("read the ticks", err)
 }

@@ -27,6 +27,7 @@ type held struct {
 	firstPage  atomic.Int64              // the oldest history page that can hold this run's record
 
 	interrupted, repeats, previous *backends.Record
+	announced                      bool
 }
 
 func (l *held) Grant() backends.Grant { return l.grant }
@@ -42,6 +43,9 @@ func (l *held) Interrupted() *backends.Record { return l.interrupted }
 
 // FirstRepeat implements core.Lease.
 func (l *held) FirstRepeat() *backends.Record { return l.repeats }
+
+// Announced implements core.Lease.
+func (l *held) Announced() bool { return l.announced }
 
 // PreviousRun implements core.Lease.
 func (l *held) PreviousRun() *backends.Record { return l.previous }

@@ -29,23 +29,13 @@ func (b *backend) EndedTicks(ctx context.Context, key string, within []core.Stre
 }
 
 // CloseTwin implements core.TickKeeper.
-func (b *backend) CloseTwin(ctx context.Context, r backends.Request) (mark *backends.Record, _ error) {
-	var d *state.Document
-	var at state.Moment
-	err := b.store.Change(ctx, r.Key, r.RunID, func(current *state.Document, now state.Moment) error {
-		var changed bool
-		d, at = current, now
-		if mark, changed = d.CloseTwin(r, backends.NewOwner(), b.store.Settings, at); !changed {
+func (b *backend) CloseTwin(ctx context.Context, r backends.Request, seen *core.TwinError) error {
+	return b.store.Explain("record a repeated tick", b.store.Change(ctx, r.Key, r.RunID, func(d *state.Document, at state.Moment) error {
+		if !d.CloseTwin(r, seen, at) {
 			return storage.ErrUnchanged
 		}
 		return nil
-	})
-	if err != nil || mark == nil {
-		return nil, b.store.Explain("record a repeated tick", err)
-	}
-
-	b.cleaner.AfterRecord(ctx, d, at)
-	return mark, nil
+	}))
 }
 
 // CloseTicks implements core.TickKeeper.

@@ -57,11 +57,14 @@ func testMove(t *testing.T, open Opener) {
 	from, to := core.ZonedSchedule{Schedule: "0 6 * * *", Zone: "UTC"}, core.ZonedSchedule{Schedule: "0 3 * * *", Zone: "UTC"}
 
 	job := core.InstalledJob{Key: "k", Schedule: to.Schedule, Zone: to.Zone, Attempts: 1, Previous: []core.ZonedSchedule{from}, MayMove: true}
+	if moves, err := b.PreviewMoves(t.Context(), []core.InstalledJob{job}, time.Now()); err != nil || moves["k"].From != from {
+		t.Fatalf("PreviewMoves = %v, %v", moves, err)
+	}
 	if err := b.Expect(t.Context(), []core.InstalledJob{job}); err != nil {
 		t.Fatal(err)
 	}
 
-	day := time.Now().AddDate(0, 0, 2).Truncate(24 * time.Hour) // has not ended when the tick is marked
+	day := time.Now().Truncate(24 * time.Hour)
 	request := func(s core.ZonedSchedule) backends.Request {
 		r := Request("k")
 		r.Schedule, r.Zone, r.Attempts = s.Schedule, s.Zone, 1
@@ -73,11 +76,13 @@ func testMove(t *testing.T, open Opener) {
 		t.Fatal(err)
 	}
 
-	if _, err := b.Acquire(t.Context(), core.Plain(second)); !errors.As(err, new(*core.TwinError)) {
+	_, err := b.Acquire(t.Context(), core.Plain(second))
+	refusal, isTwin := errors.AsType[*core.TwinError](err)
+	if !isTwin {
 		t.Fatalf("the old schedule's tick got %v", err)
 	}
-	if mark, err := b.CloseTwin(t.Context(), second); mark == nil || err != nil {
-		t.Fatalf("CloseTwin = %v, %v", mark, err)
+	if err := b.CloseTwin(t.Context(), second, refusal); err != nil {
+		t.Fatal(err)
 	}
 
 	second.Attempts = 0 // so that only the mark can refuse it

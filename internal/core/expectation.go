@@ -13,9 +13,9 @@ type Expecter interface {
 	// [backends.Options.Timeout] bounds each request, and Expect gives up at the first error.
 	Expect(ctx context.Context, jobs []InstalledJob) error
 
-	// SkippableStart returns the twin of job's tick if Expect would record a move for job, and both
-	// that twin and the key's last run have succeeded. Otherwise it returns nil. It writes nothing.
-	SkippableStart(ctx context.Context, job InstalledJob, tick time.Time) (*Twin, error)
+	// PreviewMoves returns, by key, the moves that Expect would record for jobs that are installed
+	// at now. It writes nothing.
+	PreviewMoves(ctx context.Context, jobs []InstalledJob, now time.Time) (map[string]Move, error)
 }
 
 // InstalledJob is a scheduled job in a host's crontab.
@@ -33,15 +33,10 @@ type InstalledJob struct {
 	// Previous holds the schedule of each line that the host had for the key until now.
 	Previous []ZonedSchedule
 
-	// MayMove means that the host had and has only one line for the key, that the line keeps its
-	// first store, that its old and new settings are certain, and that the change is not forced.
+	// MayMove means that the host has only one line for the key, that its settings are certain, and
+	// that the change is not forced. Either the line is new and replaces no unlocked line, or it
+	// replaces the host's only line for the key, which had certain settings and the same first store.
 	MayMove bool
-
-	// PreviousAbout is the description of that line before the change, if MayMove is set.
-	PreviousAbout string
-
-	// NewCommand means that the line's command has changed.
-	NewCommand bool
 
 	// Shared means that the host now has the key on two schedules, so that neither is expected.
 	Shared bool

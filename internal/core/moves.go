@@ -65,8 +65,19 @@ func (m *Remembered) Twins(a ZonedSchedule, tickA time.Time, b ZonedSchedule, ti
 	return cronA != nil && cronB != nil && schedule.Twins(cronA, tickA, cronB, tickB)
 }
 
-// LeftBehind is a host that still starts a job on a schedule from which the job has moved.
+// Move is a change of a job's schedule that its key remembers.
+type Move struct {
+	From   ZonedSchedule
+	Holder string // of the run that had From, if a new line moves the job
+
+	// Skipped is the new schedule's next tick, if its twin and the key's last run have succeeded.
+	// Otherwise it is zero.
+	Skipped time.Time
+}
+
+// LeftBehind is a host that has started a job on a schedule from which the job had moved.
 type LeftBehind struct {
 	ZonedSchedule
-	Holder string // "" if no record names it
+	Holder string    // "" if nothing names it
+	At     time.Time // the tick of that start
 }

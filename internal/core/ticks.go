@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -25,9 +26,9 @@ type TickKeeper interface {
 	CloseTicks(ctx context.Context, key string, ticks []time.Time) error
 
 	// CloseTwin records that r's tick need not run, if r would be refused for good with a
-	// [*TwinError]. If the twin has succeeded, it marks r's tick as done. It returns the success
-	// record of that mark, or nil if it wrote none.
-	CloseTwin(ctx context.Context, r backends.Request) (mark *backends.Record, _ error)
+	// [*TwinError]. If the twin has succeeded, it marks r's tick as done, but writes no record.
+	// seen is r's refusal, which may have come from another of the job's stores.
+	CloseTwin(ctx context.Context, r backends.Request, seen *TwinError) error
 }
 
 // Twin is a started tick that stands for the same run as another tick.
@@ -48,6 +49,11 @@ type TwinError struct {
 
 // Moved reports whether the twin belongs to another schedule.
 func (e *TwinError) Moved() bool { return !e.Schedule.Same(e.Twin.ZonedSchedule) }
+
+// MovedTwinSucceeded reports whether the twin belongs to another schedule, and has succeeded.
+func (e *TwinError) MovedTwinSucceeded() bool {
+	return e.Moved() && errors.As(e.Refusal, new(*backends.DoneError))
+}
 
 func (e *TwinError) Unwrap() error { return e.Refusal }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
-	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 // ChangeKind is the effect of installing a crontab on one job or environment variable.
@@ -31,9 +30,9 @@ type Change struct {
 	Detail string
 	Line   int // in the installed crontab for a removed job, and otherwise in the new crontab
 
-	Stray    bool  // a removed job that seems to belong to this host alone
-	Detaches bool  // the job gains a lock that has the problem [DetachedWork]
-	Move     *Move // nil for most jobs
+	Stray    bool      // a removed job that seems to belong to this host alone
+	Detaches bool      // the job gains a lock that has the problem [DetachedWork]
+	Retiming *Retiming // nil for most jobs
 
 	Key, About string // "" for a line without a lock
 	NewKey     bool   // Key is not in the installed crontab
@@ -209,7 +208,7 @@ func (e *entry) replacing(was *entry) Change {
 	c := e.change(Added, e.when())
 	if was != nil {
 		c = e.change(Changed, differences(was, e))
-		c.Move = moveOf(was, e)
+		c.Retiming = retimingOf(was, e)
 	}
 
 	c.Detaches = e.locksDetachedWork() && !was.locksDetachedWork()
@@ -256,8 +255,8 @@ func differences(was, e *entry) string {
 		parts = append(parts, changedOptions(was.plan.explicitFlags(), e.plan.explicitFlags())...)
 	}
 
-	switch moved := was.times != e.times && !schedule.Same(was.times, e.times); {
-	case moved:
+	switch {
+	case e.hasOtherTimes(was):
 		parts = append(parts, "times, now "+e.times)
 	case was.key != "" && was.times == e.times && was.plan.flags.Last("schedule") != e.plan.flags.Last("schedule"):
 		parts = append(parts, "schedule, now "+cmp.Or(e.plan.flags.Last("schedule"), "none"))

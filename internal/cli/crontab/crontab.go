@@ -21,6 +21,13 @@
 // line.go gives --apply and retry access to an installed line. settings.go answers the questions
 // about a line that several stages share.
 //
+// # The types that describe a line
+//
+// A job is a parsed line, and a plan adds the lock that it has or will get. An entry reduces a plan
+// to what [Compare] needs, and a [Change] is the difference between two entries. A [Line] is one
+// lockrun call of a job, for callers that need no plan. From a Line and cron's environment, package
+// apply derives the core.InstalledJob that it reports to a store.
+//
 // # Readers that differ on purpose
 //
 // Where is the call? readShell guesses generously, so that nothing is locked twice; keys depend on

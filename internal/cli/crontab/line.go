@@ -19,7 +19,6 @@ type Line struct {
 	Key    string
 	Flags  config.Flags // may contain shellscript.Unknown
 
-	command   []string // the arguments after lockrun's options
 	job       *job
 	converter *converter
 }
@@ -37,7 +36,7 @@ func Lines(text string, o Options) (found []Line) {
 
 		for _, call := range j.shell.calls {
 			if key := cmp.Or(call.Key, j.vars.get("LOCKRUN_KEY")); key != "" && call.Subcommand == "run" {
-				found = append(found, Line{Number: j.line, User: j.user, Key: key, Flags: call.Flags, command: call.Command, job: j, converter: c})
+				found = append(found, Line{Number: j.line, User: j.user, Key: key, Flags: call.Flags, job: j, converter: c})
 			}
 		}
 	}
@@ -204,47 +203,4 @@ func (l Line) Arguments() []string {
 		}
 	}
 	return starts[0].argv
-}
-
-var substitution = pattern("\\$\\([^)]*|`[^`]*`|\\$\\{?\\w+")
-
-// Work returns a digest of what the line runs, regardless of its times and lockrun's options. Like
-// a generated key, it covers the user and the variables that the command references.
-func (l Line) Work() string {
-	j := *l.job
-	command := cmp.Or(l.Flags.Last("command"), strings.Join(l.command, " "))
-	j.name, j.command = "", strings.Join(append(l.surroundings(command), command), "\n")
-
-	if isComputed(j.command) { // all substitutions look alike in j.command
-		return j.key(substitution().FindAllString(l.job.command, -1)...)
-	}
-	return j.key()
-}
-
-// surroundings returns the redirections and the other commands of a line that passes command to
-// lockrun. It omits command's own log, to which the conversion appends depending on the options.
-func (l Line) surroundings(command string) (parts []string) {
-	line := l.job.forShell(l.converter.Host.Cron)
-	file := parseInPlace(line)
-	if file == nil {
-		return nil
-	}
-
-	text := func(n syntax.Node) string { return line[n.Pos().Offset():n.End().Offset()] }
-	syntax.Walk(file, func(node syntax.Node) bool {
-		switch n := node.(type) {
-		case *syntax.Redirect:
-			if n.Op != syntax.AppOut || !strings.Contains(command, text(n.Word)) {
-				parts = append(parts, n.Op.String()+text(n.Word))
-			}
-		case *syntax.CallExpr:
-			if own, _ := l.converter.callOfLockrun(n.Args, l.job.vars); own == nil {
-				parts = append(parts, text(n))
-			}
-		default:
-			return true
-		}
-		return false
-	})
-	return parts
 }

@@ -43,28 +43,3 @@ func TestLineWith(t *testing.T) {
 		}
 	}
 }
-
-func TestLineWork(t *testing.T) {
-	work := func(text string) string {
-		return Lines(text, optionsFor(Host{}))[0].Work()
-	}
-
-	const call = "@daily lockrun -k k "
-	for _, c := range []struct {
-		a, b string
-		same bool
-	}{
-		{call + "pay <eu.csv", "0 9 * * * lockrun -k k --ttl 5m -- pay <eu.csv # moved", true},
-		{call + "-c 'pay >>log 2>&1' 2>>log", call + "--live-output -c 'pay >>log 2>&1' >>log", true},
-
-		{call + "pay <eu.csv", call + "pay <us.csv", false},
-		{call + "export >>eu.csv", call + "export >>us.csv", false},
-		{call + "export | upload eu", call + "export | upload us", false},
-		{call + "export && upload eu", call + "export && upload us", false},
-		{"R=eu\n" + call + "pay <$R.csv", "R=us\n" + call + "pay <$R.csv", false},
-	} {
-		if same := work(c.a) == work(c.b); same != c.same {
-			t.Errorf("%q and %q do the same work: %v", c.a, c.b, same)
-		}
-	}
-}

@@ -249,6 +249,7 @@ var _ core.Lease = noLease{}
 func (l noLease) Grant() backends.Grant                    { return backends.Grant{Slot: l.req.FirstSlot} }
 func (l noLease) Request() backends.Request                { return l.req }
 func (noLease) Interrupted() *backends.Record              { return nil }
+func (noLease) Announced() bool                            { return false }
 func (noLease) Files() []*os.File                          { return nil }
 func (noLease) Syncers() []backends.Syncer                 { return nil }
 func (noLease) Renew(context.Context, time.Duration) error { return nil }

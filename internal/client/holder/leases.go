@@ -72,7 +72,7 @@ func (l *leases) Grant() backends.Grant {
 		other := h.Grant()
 		grant.Drift = max(grant.Drift, other.Drift)
 		grant.Warning = cmp.Or(grant.Warning, other.Warning)
-		if other.LastZone != "" && other.LastZone != l.Request().Zone {
+		if other.LastZone != "" && other.LastZone != l.Request().Zone && !l.Announced() {
 			grant.LastZone = other.LastZone
 		}
 	}
@@ -86,6 +86,9 @@ func (l *leases) Request() backends.Request { return l.all[0].Request() }
 // Interrupted returns the record of the previous attempt if it was interrupted. It checks only the
 // first lease, whose store and key track the job's attempts.
 func (l *leases) Interrupted() *backends.Record { return l.all[0].Interrupted() }
+
+// Announced checks only the first lease, because only the first store expects a schedule.
+func (l *leases) Announced() bool { return l.all[0].Announced() }
 
 // Files returns the files that must stay open while the run's leases are held, such as lock files.
 func (l *leases) Files() (files []*os.File) {

@@ -26,7 +26,7 @@ type crontabs struct {
 	now   time.Time
 	raw   backends.Store // the main store
 	set   *storeset.Set
-	lines map[string][]string // by host; a line is a schedule, and optionally ";" and a command
+	lines map[string][]string // by host; a line is a schedule, and optionally ";" and a description
 
 	attempts int
 	outcome  backends.Outcome
@@ -66,20 +66,25 @@ func scheduleOf(line string) core.ZonedSchedule {
 	return core.ZonedSchedule{Schedule: expr, Zone: schedule.Recorded(expr, "UTC").Zone()}
 }
 
-func commandOf(line string) string { return strings.TrimPrefix(line, scheduleOf(line).Schedule) }
+func aboutOf(line string) string { return "pay" + strings.TrimPrefix(line, scheduleOf(line).Schedule) }
 
 // job describes the change of a host's lines as crontab --apply does.
 func (c *crontabs) job(host string, lines ...string) core.InstalledJob {
 	s, old := scheduleOf(lines[0]), c.lines[host]
-	job := core.InstalledJob{Key: "k", Schedule: s.Schedule, Zone: s.Zone, Attempts: c.attempts, Shared: len(lines) > 1,
-		MayMove: len(old) == 1 && len(lines) == 1 && !c.forced, NewCommand: len(old) > 0}
+	job := core.InstalledJob{Key: "k", About: aboutOf(lines[0]), Schedule: s.Schedule, Zone: s.Zone, Attempts: c.attempts,
+		Shared: len(lines) > 1, MayMove: len(old) <= 1 && len(lines) == 1 && !c.forced}
 
 	for _, line := range old {
 		job.Previous = append(job.Previous, scheduleOf(line))
 		job.Changed = job.Changed || scheduleOf(line) != s
-		job.NewCommand = job.NewCommand && commandOf(line) != commandOf(lines[0])
 	}
 	return job
+}
+
+// remove takes the key's lines out of each host's crontab, of which the store learns nothing.
+func (c *crontabs) remove(hosts string) *crontabs {
+	maps.DeleteFunc(c.lines, func(host string, _ []string) bool { return strings.Contains(hosts, host) })
+	return c
 }
 
 // apply installs the lines on each host, whose names are single letters.
@@ -119,14 +124,13 @@ func (c *crontabs) until(text string) *crontabs {
 // whileOff is like until, but the hosts start nothing.
 func (c *crontabs) whileOff(hosts, text string) *crontabs {
 	all := maps.Clone(c.lines)
-	maps.DeleteFunc(c.lines, func(host string, _ []string) bool { return strings.Contains(hosts, host) })
-	c.until(text).lines = all
+	c.remove(hosts).until(text).lines = all
 	return c
 }
 
 func (c *crontabs) request(host, line string, tick time.Time) backends.Request {
 	s := scheduleOf(line)
-	return backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: host, TTL: 12 * time.Hour, Slots: 1,
+	return backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: host, TTL: 12 * time.Hour, Slots: 1, About: aboutOf(line),
 		Schedule: s.Schedule, Zone: s.Zone, RunID: schedule.RunID(tick), Attempts: c.attempts}
 }
 

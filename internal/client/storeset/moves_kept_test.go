@@ -27,7 +27,7 @@ func TestJobsThatShareAKeyRunEveryTick(t *testing.T) {
 	}{
 		"two lines":                              {func(c *crontabs) { c.apply("a", at6, at9) }, "3 06:00 a, 3 09:00 a"},
 		"a second line at the old time":          {func(c *crontabs) { moved(c).apply("a", at9, at6) }, "3 06:00 a, 3 09:00 a"},
-		"the same on another host":               {func(c *crontabs) { moved(c).apply("b", at6) }, "3 06:00 b, 3 09:00 a"},
+		"two lines on a new host":                {func(c *crontabs) { moved(c).apply("b", at9, at6) }, "3 06:00 b, 3 09:00 a"},
 		"a second line by hand, at a third time": {func(c *crontabs) { moved(c).lines["a"] = []string{at9, at14} }, "3 09:00 a, 3 14:00 a"},
 		"one of two lines is removed and returns": {func(c *crontabs) {
 			c.apply("ab", at6, at9).apply("a", at9).until("1 23:00").apply("a", at6, at9)
@@ -39,15 +39,14 @@ func TestJobsThatShareAKeyRunEveryTick(t *testing.T) {
 		"one region takes the time that the other has left": {func(c *crontabs) {
 			regions(c).apply("ab", at3).apply("cd", at6)
 		}, "3 03:00 a, 3 06:00 c"},
+		"one region gets a new host":                {func(c *crontabs) { regions(c).apply("e", at6).remove("ab") }, "3 06:00 e, 3 14:00 c"},
+		"one region gets a release":                 {func(c *crontabs) { regions(c).apply("ab", at6+";v2") }, "3 06:00 a, 3 14:00 c"},
 		"a host changes to the other region's line": {func(c *crontabs) { regions(c).apply("b", at14) }, "3 06:00 a, 3 14:00 b"},
 		"the same after a move":                     {func(c *crontabs) { regions(c).apply("ab", at7).apply("b", at14) }, "3 07:00 a, 3 14:00 b"},
 
-		"a copy gets its own time and command": {func(c *crontabs) { copied(c).apply("b", at9+";other") }, "3 06:00 a, 3 09:00 b"},
-		"the same in two applications":         {func(c *crontabs) { copied(c).apply("b", at9).apply("b", at9+";other") }, "3 06:00 a, 3 09:00 b"},
-		"the same with the command first":      {func(c *crontabs) { copied(c).apply("b", at6+";other").apply("b", at9+";other") }, "3 06:00 a, 3 09:00 b"},
-		"the same before any run": {func(c *crontabs) {
-			c.apply("ab", at6).apply("b", at6+";other").apply("b", at9+";other")
-		}, "3 06:00 a, 3 09:00 b"},
+		"a new line with another description": {func(c *crontabs) { copied(c).apply("c", at9+";other") }, "3 06:00 a, 3 09:00 c"},
+		"a new line without --attempts":       {func(c *crontabs) { copied(c).attempts = 0; c.apply("c", at9).attempts = 1 }, "3 06:00 a, 3 09:00 c"},
+		"a forced new line":                   {func(c *crontabs) { copied(c).forced = true; c.apply("c", at9) }, "3 06:00 a, 3 09:00 c"},
 
 		"a forced move": {func(c *crontabs) { c.forced = true; copied(c).apply("b", at9) }, "3 06:00 a, 3 09:00 b"},
 		"no --attempts": {func(c *crontabs) { c.attempts = 0; copied(c).apply("b", at9) }, "3 06:00 a, 3 09:00 b"},
@@ -61,73 +60,21 @@ func TestJobsThatShareAKeyRunEveryTick(t *testing.T) {
 	}
 }
 
-// One deployment moves hosts a and b from 06:00 to 03:00, and hosts c and d from 14:00 to 06:00.
-func TestARegionTakesTheOthersTimeInAnyOrder(t *testing.T) {
-	for _, order := range []string{"abcd", "acbd", "acdb", "cabd", "cadb", "cdab"} {
-		for when, earlier := range map[string]string{"2 10:00": at6, "2 22:00": at6, "2 23:00": at9} {
-			c := newCrontabs(t, 1).apply("ab", earlier).apply("cd", at14).apply("ab", at6).until(when)
-			for _, host := range order {
-				c.apply(string(host), map[bool]string{true: at3, false: at6}[host < 'c'])
-			}
-
-			c.starts = nil
-			c.until("4 12:00").wantStarts("3 03:00 a, 3 06:00 c, 4 03:00 a, 4 06:00 c")
-
-			// A later move of that region is recorded again.
-			c.apply("c", at16).until("5 23:00").wantStarts("5 03:00 a, 5 06:00 d")
-		}
+func TestANewLineThatIsNoMoveNamesNoHost(t *testing.T) {
+	for line, attempts := range map[string]int{at9: 0, at9 + ";other": 1} {
+		c := newCrontabs(t, 1).apply("a", at6).until("1 23:00")
+		c.attempts = attempts
+		c.apply("b", line).until("3 23:00").wantLeftBehind()
 	}
 }
 
-func TestARegionTakesATimeThatWasLeftBeforeItRan(t *testing.T) {
-	c := newCrontabs(t, 1).apply("ab", at6).apply("c", at14).whileOff("ab", "2 22:00")
-	c.apply("a", at3).apply("c", at6).apply("b", at3).starts = nil
-	c.until("4 12:00").wantStarts("3 03:00 a, 3 06:00 c, 4 03:00 a, 4 06:00 c")
-}
+func TestOneLineInTwoZonesIsNoMove(t *testing.T) {
+	c := newCrontabs(t, 1).apply("a", at6).until("1 23:00")
 
-// One deployment moves a job from 06:00 to 03:00, and adds a second job at 06:00. Host b, which has
-// only the first job, applies last.
-func TestALateMoveKeepsASecondLineAtTheOldTime(t *testing.T) {
-	const other = at6 + ";other"
-
-	for name, tc := range map[string]struct {
-		deploy func(*crontabs)
-		want   string
-	}{
-		"on a new host":             {func(c *crontabs) { c.apply("a", at3).apply("c", other) }, "3 03:00 a, 3 06:00 c"},
-		"on the same host":          {func(c *crontabs) { c.apply("a", at3, other) }, "3 03:00 a, 3 06:00 a"},
-		"in two applications":       {func(c *crontabs) { c.apply("a", at3).apply("a", at3, other) }, "3 03:00 a, 3 06:00 a"},
-		"after another host's move": {func(c *crontabs) { c.apply("d", at6).apply("d", at3).apply("a", at3, other) }, "3 03:00 a, 3 06:00 a"},
-	} {
-		for state, off := range map[string]string{"has run": "", "has never run": "ab"} {
-			t.Run(name+", and the job "+state, func(t *testing.T) {
-				c := newCrontabs(t, 1).apply("ab", at6).whileOff(off, "2 12:00")
-				tc.deploy(c)
-				c.apply("b", at3).starts = nil
-				c.until("3 23:00").wantStarts(tc.want)
-			})
-		}
-	}
-}
-
-// The old time runs before host b leaves it, and before the new time has ever run.
-func TestASlowDeploymentKeepsTheSecondJob(t *testing.T) {
-	const other = at6 + ";other"
-
-	for name, tc := range map[string]struct {
-		deploy func(*crontabs)
-		want   string
-	}{
-		"on the same host": {func(c *crontabs) { c.apply("a", at3, other) }, "3 03:00 a, 3 06:00 a"},
-		"on a new host":    {func(c *crontabs) { c.apply("a", at3).apply("c", other) }, "3 03:00 a, 3 06:00 c"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c := newCrontabs(t, 1).apply("ab", at6).until("2 04:00")
-			tc.deploy(c)
-			c.until("2 12:00").apply("b", at3).starts = nil
-			c.until("3 23:00").wantStarts(tc.want)
-		})
-	}
+	job, r := c.job("b", at6), c.request("b", at6, c.time("2 11:00"))
+	job.Zone, r.Zone = "America/New_York", "America/New_York"
+	testutil.Check(t, c.main().Expect(t.Context(), []core.InstalledJob{job}))
+	testutil.Check(t, c.until("2 11:00").run(r))
 }
 
 func TestAMoveLosesNoPeriodsRun(t *testing.T) {
@@ -140,6 +87,11 @@ func TestAMoveLosesNoPeriodsRun(t *testing.T) {
 		{at6, "0 9 * * mon", "1 07:00", "9 12:00", "1 06:00 a, 1 09:00 a, 8 09:00 a"},
 		{"0 6 * * mon", at9, "1 07:00", "2 12:00", "1 06:00 a, 1 09:00 a, 2 09:00 a"},
 		{"0 6 1,15 * *", "0 6 2,16 * *", "8 12:00", "34 12:00", "1 06:00 a, 16 06:00 a, 33 06:00 a"},
+		{"0 3 1,15 * *", "0 3 1,16 * *", "15 12:00", "33 12:00", "1 03:00 a, 15 03:00 a, 32 03:00 a"},
+		{"0 3 1,15 * *", "0 3 * * 4", "15 12:00", "21 12:00", "1 03:00 a, 15 03:00 a, 18 03:00 a"},
+		{"0 3 1,15 * *", "0 3 1,10,20 * *", "15 12:00", "21 12:00", "1 03:00 a, 15 03:00 a, 20 03:00 a"},
+		{"0 9 2 3 *", "0 17 2 3 *", "2 12:00", "3 12:00", "2 09:00 a"},
+		{"0 9 2 3 *", "0 9 6 4 *", "2 12:00", "40 12:00", "2 09:00 a, 37 09:00 a"},
 		{"0 * * * *", "10 * * * *", "1 00:05", "1 01:30", "1 00:00 a, 1 00:10 a, 1 01:10 a"},
 	} {
 		t.Run(tc.from+" to "+tc.to, func(t *testing.T) {
@@ -180,22 +132,6 @@ func TestWhatAKeyRemembers(t *testing.T) {
 		c := newCrontabs(t, 1).apply("ab", at6).until("2 12:00").apply("ab", at6)
 		if text := string(c.document().Data); strings.Contains(text, "remembered") {
 			t.Errorf("the document is %s", text)
-		}
-	})
-
-	t.Run("a new command only until its next run", func(t *testing.T) {
-		c := newCrontabs(t, 1).apply("ab", at6).until("1 12:00").apply("ab", at6+";v2").until("2 12:00")
-		if text := string(c.document().Data); strings.Contains(text, "remembered") {
-			t.Errorf("the document is %s", text)
-		}
-		want(c.apply("a", at3+";v2"), at6, at3)
-	})
-
-	t.Run("no new command without --attempts", func(t *testing.T) {
-		c := newCrontabs(t, 1)
-		c.attempts = 0
-		if before := c.apply("a", at6).until("1 12:00").document().Version; c.apply("a", at6+";v2").document().Version != before {
-			t.Error("the store was written")
 		}
 	})
 

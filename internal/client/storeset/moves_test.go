@@ -33,31 +33,67 @@ func (c *crontabs) wantHealth(want health.Health, missed int) *crontabs {
 	return c
 }
 
-func (c *crontabs) wantLeftBehind(want ...core.LeftBehind) *crontabs {
+// wantLeftBehind takes the hosts as "DAY HH:MM HOST".
+func (c *crontabs) wantLeftBehind(want ...string) *crontabs {
 	c.Helper()
-	if got := c.entry().LeftBehind; !slices.Equal(got, want) {
-		c.Errorf("at %s these hosts are left behind: %+v, want %+v", c.describe(c.now), got, want)
+	var got []string
+	for _, host := range c.entry().LeftBehind {
+		got = append(got, c.describe(host.At)+" "+host.Holder)
+	}
+	if !slices.Equal(got, want) {
+		c.Errorf("at %s these hosts are left behind: %q, want %q", c.describe(c.now), got, want)
 	}
 	return c
 }
 
-var hostBAt6 = core.LeftBehind{ZonedSchedule: scheduleOf(at6), Holder: "b"}
+func (c *crontabs) wantNext(want string) *crontabs {
+	c.Helper()
+	if got := c.describe(health.Evaluate(c.entry()).Next); got != want {
+		c.Errorf("at %s the next start is %s, want %s", c.describe(c.now), got, want)
+	}
+	return c
+}
+
+func TestAMoveSurvivesOtherChanges(t *testing.T) {
+	const oldRelease, newRelease = at6 + ";v1", at3 + ";v2"
+
+	for name, deploy := range map[string]func(*crontabs){
+		"a new command before it": func(c *crontabs) { c.apply("ab", at6+";v2").apply("a", newRelease) },
+		"a new command with it":   func(c *crontabs) { c.apply("a", newRelease) },
+		"a new command after it":  func(c *crontabs) { c.apply("a", at3+";v1").apply("a", newRelease) },
+		"a new host with the old file": func(c *crontabs) {
+			c.apply("ab", at3+";v1").remove("b").apply("b", oldRelease)
+		},
+		"only a new host has it": func(c *crontabs) { c.remove("a").apply("a", at3+";v1") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCrontabs(t, 1).apply("ab", oldRelease).until("1 23:00").wantStarts("1 06:00 a")
+			deploy(c)
+			c.until("3 12:00").wantStarts("2 03:00 a, 3 03:00 a").wantLeftBehind("3 06:00 b")
+		})
+	}
+
+	t.Run("the line returns at a later time", func(t *testing.T) {
+		c := newCrontabs(t, 1).apply("a", at9).until("1 12:00").remove("a").apply("a", at16)
+		c.until("2 23:00").wantStarts("1 09:00 a, 2 16:00 a")
+	})
+}
 
 func TestAHostThatIsLeftBehindDoesNotPayAgain(t *testing.T) {
 	t.Run("its tick comes second", func(t *testing.T) {
 		c := leftBehind(t, 1, at3).wantLeftBehind()
-		c.until("3 12:00").wantStarts("2 03:00 a, 3 03:00 a").wantHealth(health.OK, 0).wantLeftBehind(hostBAt6)
+		c.until("3 12:00").wantStarts("2 03:00 a, 3 03:00 a").wantHealth(health.OK, 0).wantLeftBehind("3 06:00 b")
 
 		const want = `tick 2027-03-02T06:00:00Z of the schedule "0 6 * * *" (UTC) repeats the tick 2027-03-02T03:00:00Z ` +
 			`of the schedule "0 3 * * *" (UTC), which started on a`
 		if len(c.refusals) != 2 || !strings.Contains(c.refusals[0].Error(), want) {
 			t.Errorf("the refusals are %v", c.refusals)
 		}
-		if v := health.Evaluate(c.entry()); !health.IsMark(v.Last) || !v.Next.Equal(c.time("4 03:00")) {
+		if v := health.Evaluate(c.entry()); health.IsMark(v.Last) || !v.Next.Equal(c.time("4 03:00")) {
 			t.Errorf("the last record is %+v, and the next tick %s", v.Last, v.Next)
 		}
 
-		c.until("40 12:00").wantHealth(health.OK, 0).wantLeftBehind(hostBAt6)
+		c.until("40 12:00").wantHealth(health.OK, 0).wantLeftBehind("40 06:00 b")
 		if len(c.starts) != 37 {
 			t.Errorf("37 days have had the starts %q", c.starts)
 		}
@@ -66,8 +102,17 @@ func TestAHostThatIsLeftBehindDoesNotPayAgain(t *testing.T) {
 
 	t.Run("its tick comes first", func(t *testing.T) {
 		c := leftBehind(t, 1, at9)
-		c.until("3 12:00").wantStarts("2 06:00 b, 3 06:00 b").wantHealth(health.OK, 0).wantLeftBehind(hostBAt6)
+		c.until("3 12:00").wantStarts("2 06:00 b, 3 06:00 b").wantHealth(health.OK, 0).wantLeftBehind("3 06:00 b")
 		c.whileOff("b", "4 12:00").wantStarts("4 09:00 a").wantHealth(health.OK, 0).wantLeftBehind()
+	})
+
+	t.Run("its tick comes first, and all hosts are switched off", func(t *testing.T) {
+		c := leftBehind(t, 1, at9).until("3 12:00").remove("ab")
+		for when, want := range map[string]health.Health{"4 08:59": health.OK, "4 10:01": health.Late} {
+			if c.now = c.time(when); health.Evaluate(c.entry()).Health != want {
+				t.Errorf("at %s the job is not %s", when, want)
+			}
+		}
 	})
 
 	t.Run("in another zone", func(t *testing.T) {
@@ -76,7 +121,7 @@ func TestAHostThatIsLeftBehindDoesNotPayAgain(t *testing.T) {
 
 	t.Run("after a rollback", func(t *testing.T) {
 		c := leftBehind(t, 1, at3).apply("b", at3).until("2 23:00").apply("a", at6)
-		c.until("3 12:00").wantStarts("2 03:00 a, 3 03:00 b").wantLeftBehind(core.LeftBehind{ZonedSchedule: scheduleOf(at3), Holder: "b"})
+		c.until("3 12:00").wantStarts("2 03:00 a, 3 03:00 b").wantLeftBehind("3 03:00 b")
 	})
 
 	t.Run("after it applies its old file", func(t *testing.T) {
@@ -96,9 +141,10 @@ func TestAHostThatIsLeftBehindDoesNotPayAgain(t *testing.T) {
 	t.Run("with several stores", func(t *testing.T) {
 		c := leftBehind(t, 2, at3).until("2 12:00")
 		slices.Reverse(c.set.Members)
-		c.until("3 12:00").wantStarts("2 03:00 a, 3 03:00 a").wantHealth(health.OK, 0).wantLeftBehind(hostBAt6)
+		c.until("3 12:00").wantStarts("2 03:00 a, 3 03:00 a").wantHealth(health.OK, 0).wantLeftBehind("3 06:00 b")
 
 		c.set.Members = c.set.Members[:1] // the store that remembers nothing
+		c.wantHealth(health.OK, 0)
 		for _, tick := range []string{"2 06:00", "3 06:00"} {
 			if err := c.run(c.request("b", at6, c.time(tick))); !errors.As(err, new(*backends.DoneError)) {
 				t.Errorf("the second store has no mark of %s: %v", tick, err)
@@ -188,7 +234,7 @@ func TestTheMarkOfATwinHidesNothing(t *testing.T) {
 
 		c.now = c.time("2 06:00")
 		wantSilentMark(c, "2 06:00")
-		c.wantHealth(health.Failed, 0).wantLeftBehind(core.LeftBehind{ZonedSchedule: scheduleOf(at6)})
+		c.wantHealth(health.Failed, 0).wantLeftBehind("2 06:00 b")
 	})
 }
 
@@ -237,39 +283,43 @@ func TestAnOperatorsMarkIsNoHostLeftBehind(t *testing.T) {
 }
 
 func TestSkipASecondStart(t *testing.T) {
-	secondStart := func(c *crontabs, host, line string) storeset.SecondStart {
-		return storeset.SecondStart{Job: c.job(host, line), Tick: scheduleOf(line).Cron().After(c.now), By: "anna"}
+	skipped := func(c *crontabs, host, line string) time.Time {
+		before := c.document().Version
+		moves, err := c.main().PreviewMoves(c.Context(), []core.InstalledJob{c.job(host, line)}, c.now)
+		if err != nil || c.document().Version != before {
+			c.Fatalf("PreviewMoves has failed (%v), or has written", err)
+		}
+		return moves["k"].Skipped
 	}
 
-	t.Run("on each host and in each store", func(t *testing.T) {
+	t.Run("on each host", func(t *testing.T) {
 		c := newCrontabs(t, 2).apply("ab", at9).until("1 12:00")
-
-		before := c.document().Version
-		twin, err := c.set.MaySkip(t.Context(), secondStart(c, "a", at16))
-		if err != nil || twin == nil || twin.RunID != "2027-03-01T09:00:00Z" || c.document().Version != before {
-			t.Fatalf("MaySkip = %+v, %v, or it has written", twin, err)
-		}
-
 		for _, host := range []string{"a", "b"} {
-			if twin, err := c.set.Skip(t.Context(), secondStart(c, host, at16)); twin == nil || err != nil {
-				t.Fatalf("Skip = %+v, %v", twin, err)
+			if tick := skipped(c, host, at16+";v2"); !tick.Equal(c.time("1 16:00")) {
+				t.Fatalf("host %s skips %s", host, tick)
 			}
-			c.apply(host, at16)
+			c.apply(host, at16+";v2")
 		}
-		c.wantHealth(health.OK, 0)
 
-		for _, m := range c.set.Members {
-			r := c.request("a", at16, c.time("1 16:00"))
-			r.Attempts = 0
-			if err := c.open(m).Probe(t.Context(), core.Plain(r)); !errors.As(err, new(*backends.DoneError)) {
-				t.Errorf("a store has no mark: %v", err)
-			}
+		c.wantHealth(health.OK, 0).wantNext("2 16:00").until("1 23:00").wantHealth(health.OK, 0).wantNext("2 16:00")
+		if records := c.entry().Recent; len(records) != 1 {
+			t.Errorf("one run has left the records %+v", records)
 		}
 		c.until("2 23:00").wantStarts("1 09:00 a, 2 16:00 a").wantHealth(health.OK, 0).wantLeftBehind()
 	})
 
+	t.Run("but a correction to both times runs it", func(t *testing.T) {
+		c := newCrontabs(t, 1).apply("a", at9).until("1 12:00").apply("a", at16).apply("a", "0 9,16 * * *")
+		c.wantNext("1 16:00").until("1 23:00").wantStarts("1 09:00 a, 1 16:00 a")
+	})
+
+	t.Run("but a failed twin leaves it an attempt", func(t *testing.T) {
+		c := newCrontabs(t, 1)
+		c.attempts, c.outcome = 2, backends.Failed
+		c.apply("a", at9).until("1 12:00").apply("a", at16).wantNext("1 16:00")
+	})
+
 	for name, prepare := range map[string]func(*crontabs) (line string){
-		"a new command":      func(*crontabs) string { return at16 + ";other" },
 		"a new frequency":    func(*crontabs) string { return "0 16 * * mon" },
 		"over half a period": func(*crontabs) string { return "0 22 * * *" },
 		"--force":            func(c *crontabs) string { c.forced = true; return at16 },
@@ -292,11 +342,8 @@ func TestSkipASecondStart(t *testing.T) {
 	} {
 		t.Run("not for "+name, func(t *testing.T) {
 			c := newCrontabs(t, 1).apply("a", at9).until("1 12:00")
-			start := secondStart(c, "a", prepare(c))
-
-			before := c.document().Version
-			if twin, err := c.set.Skip(t.Context(), start); twin != nil || err != nil || c.document().Version != before {
-				t.Errorf("Skip = %+v, %v, or it has written", twin, err)
+			if tick := skipped(c, "a", prepare(c)); !tick.IsZero() {
+				t.Errorf("the tick %s is skipped", tick)
 			}
 		})
 	}

@@ -45,27 +45,19 @@ func (s *Set) ShareTicks(ctx context.Context, key string) error {
 
 // CloseTwin records in every store given with --backend that r's tick need not run, if the refusal
 // of r is due to the tick's twin. It ignores a store that fails, because the twin still refuses the
-// tick there. Only the store that remembers a move can recognise its twins, so the other stores get
-// a copy of that store's mark.
+// tick there. The job's other stores cannot recognise the twins of a move, so they get the mark too.
 func (s *Set) CloseTwin(ctx context.Context, r backends.Request, refusal error) {
-	if !errors.As(refusal, new(*core.TwinError)) {
+	twin, isTwin := errors.AsType[*core.TwinError](refusal)
+	if !isTwin {
 		return
 	}
 
-	v := s.Visit(Backend)
-	v.Each(Backend, func(own *Member, b core.Backend) error {
-		var mark *backends.Record
-		err := s.retry(ctx, func(ctx context.Context) (err error) {
-			mark, err = b.CloseTwin(ctx, r)
-			return err
-		})
-
-		for _, m := range s.Members {
-			if mark != nil && m != own {
-				v.copyMark(ctx, m, *mark)
-			}
-		}
-		return err
+	roles := Backend
+	if twin.MovedTwinSucceeded() {
+		roles = Any
+	}
+	s.Visit(Backend).Each(roles, func(_ *Member, b core.Backend) error {
+		return s.retry(ctx, func(ctx context.Context) error { return b.CloseTwin(ctx, r, twin) })
 	})
 }
 
@@ -109,15 +101,13 @@ func (f *fallback) CloseTicks(ctx context.Context, key string, ticks []time.Time
 // Expect does nothing, because only a job's first store expects its schedule.
 func (f *fallback) Expect(context.Context, []core.InstalledJob) error { return nil }
 
-func (f *fallback) SkippableStart(context.Context, core.InstalledJob, time.Time) (*core.Twin, error) {
+func (f *fallback) PreviewMoves(context.Context, []core.InstalledJob, time.Time) (map[string]core.Move, error) {
 	return nil, nil
 }
 
-// CloseTwin returns no mark, because a fallback store remembers no move.
-func (f *fallback) CloseTwin(ctx context.Context, r backends.Request) (*backends.Record, error) {
-	return nil, f.with(ctx, r.Key, func(name string) error {
-		r.Key = name
-		_, err := f.store.CloseTwin(ctx, r)
+func (f *fallback) CloseTwin(ctx context.Context, r backends.Request, seen *core.TwinError) (err error) {
+	if r.Key, err = f.keys.claim(ctx, r.Key); err != nil {
 		return err
-	})
+	}
+	return f.store.CloseTwin(ctx, r, seen)
 }

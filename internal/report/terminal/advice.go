@@ -171,6 +171,12 @@ func (a Adviser) Retry(key, tick string, attempts int) string {
 	return a.WithoutEmbedded().line("retry", key, runOptions(tick, attempts)...)
 }
 
+// RunAnyway returns the command that runs a tick although it counts as done. It names no store, so this
+// host must have only one line for key.
+func RunAnyway(key, tick string) string {
+	return Adviser{}.line("retry", key, "--run-id", tick, "--rerun")
+}
+
 // Run returns the command that runs an unscheduled job. It has a placeholder for the job's own
 // command, which the store does not record. With a run id, the options override the job's own.
 func (a Adviser) Run(key, runID string, attempts int) string {

@@ -85,6 +85,13 @@ func TestAMoveBetweenDatesIsJudgedByItsMonth(t *testing.T) {
 		f.want(health.OK, "5 03:00×1")
 	})
 
+	onBothReleases(t, "a correction loses no run that was never due", func(f *fleet) {
+		f.at("5 03:00").run("", "", backends.Succeeded)
+		f.at("10 12:00").apply(old)
+		f.at("10 13:00").change("0 3 5,25 * *")
+		f.at("24 12:00").want(health.OK)
+	})
+
 	scenario("the second run is lost", func(f *fleet) {
 		f.ran(old, "5 03:00")
 		f.at("16 12:00").change("0 3 1,12 * *")

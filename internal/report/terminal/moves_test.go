@@ -46,7 +46,7 @@ func TestCheckNamesAHostThatWasLeftBehind(t *testing.T) {
 
 	want()
 	f.at("2 12:41").refused("2 12:41")
-	want(`stale still starts "k" on the old schedule "41 12 * * *" (UTC)`)
+	want(`stale started "k" on the old schedule "41 12 * * *" (UTC) at 2027-03-02T12:41:00Z`)
 
 	f.ran(at9, "3 09:00")
 	f.at("3 13:00")

@@ -64,10 +64,11 @@ func (d *Document) Expect(job core.InstalledJob, at Moment) bool {
 
 	if current != nil && current.cron() != nil {
 		next := current.cron().After(time.Unix(x.Cutoff, 0))
-		if pending != nil && pending.Cutoff > x.Cutoff { // the previous change has lost this tick
+		isLost := pending != nil && pending.Cutoff > x.Cutoff // by the previous change
+		if isLost {
 			next = time.Unix(pending.Cutoff, 0)
 		}
-		if d.losesRun(current.cron(), x.cron(), next, at.Now) {
+		if d.losesRun(current.cron(), x.cron(), next, isLost, at.Now) {
 			x.Cutoff = next.Unix()
 		}
 	}
@@ -95,6 +96,17 @@ func (d *Document) pendingExpectation() *Expectation {
 		return nil
 	}
 	return x
+}
+
+// Announced reports whether r's schedule and zone need no warning, because they have become expected
+// since the key's last scheduled run. A run with an attempt limit also needs the protection of a move.
+func (d *Document) Announced(r backends.Request) bool {
+	if r.Schedule == "" {
+		return false
+	}
+
+	x := d.pendingExpectation()
+	return x != nil && x.is(r.Schedule, r.Zone) && (r.Attempts == 0 || d.Remembered.Index(scheduleOf(r)) >= 0)
 }
 
 // lostSchedule reports whether runs without a schedule have superseded x.

@@ -9,12 +9,14 @@ import (
 )
 
 // losesRun reports whether a change of schedule at now costs the job a run. next is the old
-// schedule's next tick.
+// schedule's next tick, and isLost means that an earlier change has lost that tick.
 //
 // A move between dates is judged by the month of next, because the weeks that contain those dates
-// differ from month to month. Any other move loses a run if the new schedule's tick in the day,
-// week, month or year of next has passed, and that period has had no start.
-func (d *Document) losesRun(from, to *schedule.Schedule, next, now time.Time) bool {
+// differ from month to month. It must reduce that month's remaining ticks, unless isLost is set.
+//
+// Any other move loses a run if the new schedule's tick in the day, week, month or year of next has
+// passed, and that period has had no start.
+func (d *Document) losesRun(from, to *schedule.Schedule, next time.Time, isLost bool, now time.Time) bool {
 	if !d.hasRuns() {
 		return false
 	}
@@ -31,7 +33,8 @@ func (d *Document) losesRun(from, to *schedule.Schedule, next, now time.Time) bo
 				isRemaining := tick.After(now) && to.Has(tick)
 				return from.SamePeriod(schedule.Month, tick, next) && !isRemaining
 			})
-			return max(d.countPastTicks(first, now.Add(-reloadTime)), starts)+remaining < due
+			leavesFewer := isLost || remaining < from.Count(next, last)
+			return leavesFewer && max(d.countPastTicks(first, now.Add(-reloadTime)), starts)+remaining < due
 		}
 	}
 

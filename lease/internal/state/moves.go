@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"time"
@@ -13,20 +14,11 @@ import (
 )
 
 // A key remembers the schedules between which its job has moved, so that their ticks can be twins
-// (twin.go). Two jobs may also share a key on purpose, and taking them for a move would drop the
-// runs of one. A move is therefore recorded only on narrow evidence, and any sign of a second job
-// drops all remembered schedules.
+// (twin.go). A key is one job, so the job's command is irrelevant to a move.
 
 // Remembered is core.Remembered as a part of a key's document.
 type Remembered struct {
 	core.Remembered
-
-	// Taken is a schedule that two jobs on the key may share, until it runs a tick that is later than
-	// the Unix time TakenUntil. One job's hosts may be about to leave it. Their move must not be
-	// recorded, because the other job would then look like a host that was left behind.
-	Taken      core.ZonedSchedule `json:"taken,omitzero"`
-	TakenUntil int64              `json:"taken_until,omitempty"`
-
 	unknown unknown
 }
 
@@ -37,26 +29,14 @@ const maxRemembered = 4
 func (d *Document) Remember(job core.InstalledJob, began time.Time, at Moment) bool {
 	m, before, own := &d.Remembered, d.Remembered, job.ZonedSchedule()
 	isNewest := func() bool { return m.Index(own) >= 0 && !m.IsEarlier(own) }
+	hasNewTime := len(job.Previous) > 0 && !slices.ContainsFunc(job.Previous, own.Same)
 
-	if moved := d.schedulesAfterMove(job); moved != nil {
-		if !slices.Equal(moved, m.Schedules) || m.MovedAt < began.Unix() {
-			m.Schedules, m.MovedAt = moved, at.Now.Unix()
+	if move := d.moveOf(job); move != nil {
+		if all := m.afterMove(move.From, own); !slices.Equal(all, m.Schedules) || m.MovedAt < began.Unix() {
+			m.Schedules, m.MovedAt = all, at.Now.Unix()
 		}
-	} else if !d.Gone() { // a key that does not exist has no job that could move
-		keepsTime := slices.ContainsFunc(job.Previous, own.Same)
-
-		if taken, found := d.scheduleTakenBy(job); found && taken.Cron() != nil {
-			// A deployment may span one tick. By the next, the first job's new schedule has run.
-			m.Taken, m.TakenUntil = taken, taken.Cron().After(began).Unix()
-		} else if keepsTime && job.NewCommand && job.Attempts > 0 && !d.isTaken(own) {
-			// A copy of the line may get its own command now, and its own time next.
-			m.Taken, m.TakenUntil = own, began.Unix()
-		}
-
-		isOtherJob := !isNewest() && !keepsTime
-		if isOtherJob || job.NewCommand || job.Shared {
-			m.Remembered = core.Remembered{}
-		}
+	} else if job.Shared || (hasNewTime && !isNewest()) {
+		m.Remembered = core.Remembered{}
 	}
 	if isNewest() {
 		m.Limited = job.Attempts > 0
@@ -69,82 +49,55 @@ func (d *Document) Remember(job core.InstalledJob, began time.Time, at Moment) b
 	return changed
 }
 
-// scheduleTakenBy returns the schedule that job, which is no move, may give to a second job.
-func (d *Document) scheduleTakenBy(job core.InstalledJob) (_ core.ZonedSchedule, found bool) {
-	m, own := &d.Remembered, job.ZonedSchedule()
-
-	// job describes only one of the host's lines, so assume that the added line has the schedule on
-	// which the first job has run so far.
-	if job.Shared && len(job.Previous) == 1 {
-		had := job.Previous[0]
-		if i := m.Index(had); i > 0 && !d.hasRunOn(had) {
-			had = m.Schedules[i-1]
-		}
-		return had, true
+// moveOf returns the move that installing job records, or nil.
+func (d *Document) moveOf(job core.InstalledJob) (move *core.Move) {
+	switch {
+	case !job.MayMove:
+	case len(job.Previous) == 0:
+		move = d.moveByNewLine(job)
+	default:
+		move = &core.Move{From: job.Previous[0]}
 	}
 
-	hadMovedJob := slices.ContainsFunc(job.Previous, func(s core.ZonedSchedule) bool { return m.Index(s) >= 0 })
-	joinsOtherJob := !slices.ContainsFunc(job.Previous, own.Same) && d.lastRanOtherJob(own, job.About)
-	return own, (m.IsEarlier(own) && !hadMovedJob) || d.hasAlternated(job) || joinsOtherJob
-}
-
-// hasAlternated reports whether job changes between two schedules whose runs have alternated.
-func (d *Document) hasAlternated(job core.InstalledJob) bool {
-	if len(job.Previous) != 1 {
-		return false
-	}
-
-	from, to := d.Ledger.find(job.Previous[0].Schedule, job.Previous[0].Zone), d.Ledger.find(job.Schedule, job.Zone)
-	return from != nil && to != nil && from != to && from.Latest > to.Since && to.Latest > from.Since
-}
-
-// settleTaken drops Remembered.Taken once it has expired. The ledger must be up to date.
-func (d *Document) settleTaken() {
-	m := &d.Remembered
-	if m.TakenUntil == 0 {
-		return
-	}
-	if c := d.Ledger.find(m.Taken.Schedule, m.Taken.Zone); c != nil && c.Latest > m.TakenUntil {
-		m.Taken, m.TakenUntil = core.ZonedSchedule{}, 0
-	}
-}
-
-// isTaken reports whether two jobs may share s.
-func (d *Document) isTaken(s core.ZonedSchedule) bool {
-	return d.Remembered.TakenUntil != 0 && s.Same(d.Remembered.Taken)
-}
-
-// schedulesAfterMove returns what the key remembers once job is installed, or nil if job is no move.
-func (d *Document) schedulesAfterMove(job core.InstalledJob) []core.ZonedSchedule {
-	if !job.MayMove || job.NewCommand || job.Shared || len(job.Previous) != 1 || d.isTaken(job.Previous[0]) {
+	to := job.ZonedSchedule()
+	if move == nil || move.From.Same(to) || move.From.Cron() == nil || to.Cron() == nil {
 		return nil
 	}
 
-	from, to := job.Previous[0], job.ZonedSchedule()
-	knowsFrom, knowsTo := d.Remembered.Index(from) >= 0, d.Remembered.Index(to) >= 0
-	if from.Same(to) || from.Cron() == nil || to.Cron() == nil {
+	// A schedule that has run may belong to another job, unless the move is a rollback.
+	knowsBoth := d.Remembered.Index(move.From) >= 0 && d.Remembered.Index(to) >= 0
+	if !knowsBoth && d.hasRunOn(to) {
 		return nil
 	}
-	wasUsed := d.hasRunOn(to) || d.Remembered.IsEarlier(to)
-	if !(knowsFrom && knowsTo) && (wasUsed || d.lastRanOtherJob(from, job.PreviousAbout)) {
+	return move
+}
+
+// moveByNewLine returns the move from the key's last scheduled run to job, for which its host had no
+// line, or nil.
+func (d *Document) moveByNewLine(job core.InstalledJob) *core.Move {
+	if job.Attempts == 0 || job.About == "" || d.Remembered.Index(job.ZonedSchedule()) >= 0 {
 		return nil
 	}
 
-	var all []core.ZonedSchedule
-	if knowsFrom {
-		all = slices.DeleteFunc(slices.Clone(d.Remembered.Schedules), func(s core.ZonedSchedule) bool { return s.Same(from) || s.Same(to) })
+	last := d.Log.Newest(func(r backends.Record) bool { return health.JobRan(&r) && r.Schedule != "" })
+	if last == nil || last.About != job.About || last.Zone == "" {
+		return nil
+	}
+
+	// One line on hosts in two zones has not moved.
+	if schedule.Same(last.Schedule, job.Schedule) && !schedule.HasZone(last.Schedule) && !schedule.HasZone(job.Schedule) {
+		return nil
+	}
+	return &core.Move{From: core.ZonedSchedule{Schedule: last.Schedule, Zone: last.Zone}, Holder: last.Holder}
+}
+
+// afterMove returns the schedules to remember after a move.
+func (m *Remembered) afterMove(from, to core.ZonedSchedule) (all []core.ZonedSchedule) {
+	if m.Index(from) >= 0 {
+		all = slices.DeleteFunc(slices.Clone(m.Schedules), func(s core.ZonedSchedule) bool { return s.Same(from) || s.Same(to) })
 	}
 	all = append(all, from, to)
 	return all[max(len(all)-maxRemembered, 0):]
-}
-
-// lastRanOtherJob reports whether the last run on the schedule s has a description other than about.
-// That is the store's only sign that two commands share s.
-func (d *Document) lastRanOtherJob(s core.ZonedSchedule, about string) bool {
-	c := Calendar{Schedule: s.Schedule, Zone: s.Zone}
-	last := d.Log.Newest(func(r backends.Record) bool { return health.JobRan(&r) && c.is(r.Schedule, r.Zone) })
-
-	return last != nil && about != "" && last.About != "" && last.About != about
 }
 
 // hasRunOn reports whether the document shows a run with the schedule s. A mark is no run.
@@ -160,17 +113,21 @@ func (d *Document) hasRunOn(s core.ZonedSchedule) bool {
 	return d.Ledger.find(s.Schedule, s.Zone) != nil || slices.ContainsFunc(d.Log.Records(), ran)
 }
 
-// SkippableStart returns the twin of tick if installing job records a move, and both that twin and
-// the key's last run have succeeded. Otherwise it returns nil.
-func (d *Document) SkippableStart(job core.InstalledJob, tick time.Time) *core.Twin {
-	moved := *d
-	moved.Remembered.Schedules = d.schedulesAfterMove(job)
-
-	twins := moved.movedTwinsOf(backends.Request{RunID: schedule.RunID(tick), Schedule: job.Schedule, Zone: job.Zone, Attempts: job.Attempts})
-	if done := d.firstDone(twins); done != "" && d.lastRunSucceeded() {
-		return d.describeTwin(done)
+// PreviewMove returns the move that installing job at now would record, or nil.
+func (d *Document) PreviewMove(job core.InstalledJob, now time.Time) *core.Move {
+	move := d.moveOf(job)
+	if move == nil {
+		return nil
 	}
-	return nil
+
+	moved, next := *d, job.ZonedSchedule().Cron().After(now)
+	moved.Remembered.Schedules = d.Remembered.afterMove(move.From, job.ZonedSchedule())
+
+	twins := moved.movedTwinsOf(backends.Request{RunID: schedule.RunID(next), Schedule: job.Schedule, Zone: job.Zone, Attempts: job.Attempts})
+	if d.firstDone(twins) != "" && d.lastRunSucceeded() {
+		move.Skipped = next
+	}
+	return move
 }
 
 // lastRunSucceeded reports whether the key's last run has succeeded. A run that is in progress or
@@ -201,13 +158,43 @@ func (d *Document) LeftBehind(at Moment) (all []core.LeftBehind) {
 			continue
 		}
 
-		// An operator who marks the old schedule's tick as done is no sign of a host.
+		// An operator who marks the old schedule's tick as done is no sign of a host, unlike the mark
+		// that version 1.10.0 writes for a refusal.
 		isOperators := func(r *backends.Record) bool { return health.IsMark(r) && !reason.IsRepetition(r.Reason) }
 		r := d.lastOf(id, func(r *backends.Record) bool { return r.Outcome.Started() && !isOperators(r) })
 		byOperator := r.Holder == "" && d.lastOf(id, isOperators).RunID != ""
 		if !byOperator && d.Runs[schedule.RunID(latestOf(m.Schedules[len(m.Schedules)-1]))].Started() {
-			all = append(all, core.LeftBehind{ZonedSchedule: s, Holder: r.Holder})
+			all = append(all, core.LeftBehind{ZonedSchedule: s, Holder: cmp.Or(r.Holder, d.Runs[id].Refused), At: tick.UTC()})
 		}
 	}
 	return all
+}
+
+// LastRefusedTick returns the tick that was last refused because the job had moved, or nil. It
+// ignores the ticks of hosts that were left behind, so the result shows a schedule that the job has.
+// The result has the form of an unfinished run that started at the time of the refusal.
+func (d *Document) LastRefusedTick() (last *backends.Record) {
+	for id, s := range d.Runs {
+		if s.Refused == "" || d.Remembered.IsEarlier(s.zonedSchedule()) {
+			continue
+		}
+		if last == nil || cmp.Or(s.Done.Compare(last.StartedAt), cmp.Compare(id, last.RunID)) > 0 {
+			last = &backends.Record{RunID: id, Schedule: s.Schedule, Zone: s.Zone, StartedAt: s.Done}
+		}
+	}
+	return last
+}
+
+// lastScheduled returns the newest record or refused tick that matches and shows a schedule of the
+// job, or nil.
+func (d *Document) lastScheduled(match func(expr, zone string) bool) *backends.Record {
+	last := d.Log.Newest(func(r backends.Record) bool {
+		return match(r.Schedule, r.Zone) && !health.IsLeftBehindMark(&r, &d.Remembered.Remembered)
+	})
+
+	refused := d.LastRefusedTick()
+	if refused != nil && match(refused.Schedule, refused.Zone) && (last == nil || refused.StartedAt.After(last.EndedAt)) {
+		return refused
+	}
+	return last
 }

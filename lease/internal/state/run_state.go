@@ -9,7 +9,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -31,6 +30,10 @@ type RunState struct {
 	// Declared is not a boolean because early releases changed Done without updating it. A stale
 	// boolean would attribute a later successful run to the operator.
 	Declared time.Time `json:"declared,omitzero"`
+
+	// Refused is the first holder that was refused this tick because its twin on another schedule had
+	// succeeded. Such a tick is done, but has no record.
+	Refused string `json:"refused,omitempty"`
 
 	unknown unknown
 }
@@ -246,9 +249,7 @@ func (d *Document) LastZone(r backends.Request) string {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Owner != r.Owner && same(l.Schedule, l.Zone) }); l != nil {
 		return l.Zone
 	}
-	if last := d.Log.Newest(func(r backends.Record) bool {
-		return same(r.Schedule, r.Zone) && !health.IsLeftBehindMark(&r, &d.Remembered.Remembered)
-	}); last != nil {
+	if last := d.lastScheduled(same); last != nil {
 		return last.Zone
 	}
 	for _, id := range d.newestRunIDs() {
@@ -265,9 +266,7 @@ func (d *Document) OtherSchedule(r backends.Request) bool {
 		return false
 	}
 
-	last := d.Log.Newest(func(r backends.Record) bool {
-		return r.Schedule != "" && !health.IsLeftBehindMark(&r, &d.Remembered.Remembered)
-	})
+	last := d.lastScheduled(func(expr, _ string) bool { return expr != "" })
 	return last != nil && last.Schedule != r.Schedule && !schedule.Same(last.Schedule, r.Schedule)
 }
 

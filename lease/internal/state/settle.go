@@ -10,9 +10,9 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Settle updates d.Ledger, d.Expected, d.Remembered and d.FinalAttempts. The first two list the
-// ticks that have no completed run, and d.FinalAttempts lists the runs that used the last attempt
-// allowed by --attempts.
+// Settle updates d.Ledger, d.Expected and d.FinalAttempts. The first two list the ticks that have no
+// completed run, and d.FinalAttempts lists the runs that used the last attempt allowed by
+// --attempts.
 //
 // Call it both before and after each change to the document. The first call is needed because the
 // change may remove a lease or pause that explains why a tick did not run.
@@ -27,7 +27,6 @@ func (d *Document) Settle(at Moment) {
 	if d.Ledger.readable() { // otherwise leave the update to a host that can parse the schedules
 		d.settleLedger(at, expiry)
 		d.settleExpected(at, expiry)
-		d.settleTaken()
 	}
 }
 

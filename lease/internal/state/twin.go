@@ -133,40 +133,36 @@ func (d *Document) ShareAttempts(l *Slot, r backends.Request, at Moment) {
 }
 
 // CloseTwin records that r's tick need not run if a twin refuses r for good, and reports whether
-// the document changed. If the twin has succeeded, the tick is marked as done. If the twins have
-// used all attempts, the tick is only removed from the ledger, so that a higher limit can still run
-// it.
+// the document changed. If the twin has succeeded, the tick becomes done, without a record. If the
+// twins have used all attempts, the tick is only removed from the ledger, so that a higher limit can
+// still run it.
 //
-// mark is the success record that CloseTwin has added under markOwner, or nil.
-func (d *Document) CloseTwin(r backends.Request, markOwner string, k backends.Keep, at Moment) (mark *backends.Record, changed bool) {
+// seen is the refusal that r has received from any of its stores. Only the store that remembers a
+// move can recognise its twins, so the other stores rely on seen.
+func (d *Document) CloseTwin(r backends.Request, seen *core.TwinError, at Moment) bool {
 	refusal, isTwin := errors.AsType[*core.TwinError](d.RunRefusal(r, at))
+	if !isTwin && seen.MovedTwinSucceeded() {
+		refusal, isTwin = seen, true
+	}
 	if !isTwin || !d.Runs[r.RunID].Done.IsZero() {
-		return nil, false
+		return false
 	}
 
-	tick, _ := schedule.ParseTick(r.RunID)
+	changed := true
 	if held, isHeld := errors.AsType[*backends.HeldError](refusal); isHeld {
+		tick, _ := schedule.ParseTick(r.RunID)
 		changed = held.Attempts > 0 && d.CloseTicks([]time.Time{tick})
 	} else {
-		mark = &backends.Record{Key: d.Key, RunID: r.RunID, Schedule: r.Schedule, Zone: r.Zone, Outcome: backends.Succeeded,
-			Reason: reason.Repetition(refusal.Twin.RunID), Holder: r.Holder, Host: r.Host, PID: r.PID, Owner: markOwner}
-
-		if !refusal.Moved() || d.successWouldHide(refusal.Schedule.Cron(), tick, at) || d.MarkDone(*mark, k, at) != nil {
-			mark = nil
-			d.setDone(r.RunID, r.Schedule, r.Zone, at)
-		}
-		changed = true
+		d.setDone(r.RunID, r.Schedule, r.Zone, at)
 	}
 
+	if refusal.MovedTwinSucceeded() {
+		runState := d.Runs[r.RunID]
+		runState.Refused = r.Holder
+		d.SetRunState(r.RunID, runState)
+	}
 	d.Did = "found repeated by " + r.Holder
-	return mark, changed
-}
-
-// successWouldHide reports whether a success record for tick could hide a failure, or the miss of a
-// later period's run.
-func (d *Document) successWouldHide(cron *schedule.Schedule, tick time.Time, at Moment) bool {
-	periodEnded := at.Now.After(tick) && !cron.SamePeriod(cron.Period(), tick, at.Now)
-	return periodEnded || !d.lastRunSucceeded()
+	return changed
 }
 
 // withoutTwinsOf returns c's open ticks without the missed or skipped twin of the started tick id.

@@ -10,10 +10,13 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // application is one run of --apply.
@@ -23,10 +26,17 @@ type application struct {
 	gate gate
 
 	next     string      // the converted crontab
-	warnings []objection // of the conversion, until compare adds them to the gate
+	warnings []objection // of the conversion, until check adds them to the gate
 
-	jobs  []certainJob // nil unless this host's cron will run the crontab
-	skips []skip       // the second starts that a mark will prevent
+	now    time.Time      // when the crontabs were compared
+	silent []config.Store // for which --apply has already waited a whole --backend-timeout
+
+	jobs         []certainJob // nil unless this host's cron will run the crontab
+	missingFiles []string     // the SQLite files whose absence keeps a line from being one of jobs
+
+	// By the line of one of jobs; see previewMoves.
+	skips        map[int]*skip
+	newLineMoves map[int]core.Move
 }
 
 // Run converts a source file, lists the changes, and installs the result. With --system but no
@@ -103,21 +113,24 @@ func (a *application) install(place installed.Place) error {
 		}
 	}
 
+	changes, findings := a.compare(old)
 	if isRun := !isFile || (target.IsRead() && target.WouldBeTrusted()); isRun {
-		a.jobs = a.certainJobs(old)
+		a.jobs, a.missingFiles = a.certainJobs(old, changes)
+		a.previewMoves()
 	}
 
-	changes := a.compare(old)
-	silent := a.checkNewKeys(changes)
+	a.check(old, changes, findings)
 	if err := a.gate.decide(); err != nil {
 		return err
 	}
-	if err := a.skipSecondStarts(); err != nil {
+	unrecorded, err := a.recordSkips()
+	if err != nil {
 		return err
 	}
+	a.announceMoves()
 
 	same := old.Text == a.next && !old.Ignored
-	if err := a.inv.Print(listOf(changes, same)); err != nil || a.inv.Cfg.Print {
+	if err := a.inv.Print(a.listOf(changes, same)); err != nil || a.inv.Cfg.Print {
 		return err
 	}
 
@@ -125,7 +138,7 @@ func (a *application) install(place installed.Place) error {
 		err = a.replace(place, old)
 	}
 	if err == nil {
-		expectJobs(a.inv, a.jobs, silent)
+		a.expectJobs(unrecorded)
 	}
 	return err
 }

@@ -34,8 +34,8 @@ func (k clash) String() string {
 // Any other clash is only a warning. The store keeps a job's old description until the job's next
 // run, so a new host can find a clash after an edit, and refusing would leave that host without the
 // job. If the destination is unknown, the key may belong to a file that was not compared.
-func (a *application) checkNewKeys(changes []crontab.Change) silentStores {
-	clashes, silent := a.takenKeys(changes)
+func (a *application) checkNewKeys(changes []crontab.Change) {
+	clashes := a.takenKeys(changes)
 
 	severity := crontab.Warning
 	if !a.onlyPrints() && slices.ContainsFunc(clashes, func(k clash) bool { return k.Adopted }) {
@@ -45,13 +45,11 @@ func (a *application) checkNewKeys(changes []crontab.Change) silentStores {
 	for _, k := range clashes {
 		a.gate.add(objection{Finding: crontab.Finding{Text: k.String(), Severity: severity}, remedy: "if the existing key belongs to the same job"})
 	}
-	return silent
 }
 
 // takenKeys queries the stores for clashes. An unreachable store is not an error, because a host
 // must be able to install its crontab during an outage.
-func (a *application) takenKeys(changes []crontab.Change) (clashes []clash, silent silentStores) {
-	inv := a.inv
+func (a *application) takenKeys(changes []crontab.Change) (clashes []clash) {
 	newKeys := map[config.Store]map[string]crontab.Change{} // by store and key
 	for _, change := range changes {
 		if !change.NewKey || change.About == "" || change.Store == nil || change.Store.IsUndefined() {
@@ -66,9 +64,9 @@ func (a *application) takenKeys(changes []crontab.Change) (clashes []clash, sile
 	for st, wanted := range newKeys {
 		keys, began := slices.Sorted(maps.Keys(wanted)), time.Now()
 
-		known := invocation.Within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*core.Entry { return entriesIn(ctx, inv, st, keys) })
-		if known == nil && time.Since(began) >= inv.Cfg.BackendTimeout {
-			silent = append(silent, st)
+		known := a.entriesIn(st, keys)
+		if known == nil && time.Since(began) >= a.inv.Cfg.BackendTimeout {
+			a.silent = append(a.silent, st)
 		}
 		if known == nil {
 			a.gate.add(a.notice("cannot query %s to check whether other jobs already use the new keys; see %s",
@@ -87,25 +85,31 @@ func (a *application) takenKeys(changes []crontab.Change) (clashes []clash, sile
 			}
 		}
 	}
-	return clashes, silent
+	return clashes
 }
 
 // entriesIn returns the entries that st has for keys, or nil if the store fails.
-func entriesIn(ctx context.Context, inv *invocation.Invocation, st config.Store, keys []string) map[string]*core.Entry {
-	store, err := inv.Open(inv.Cfg, st.WithPassword())
-	if err != nil {
+func (a *application) entriesIn(st config.Store, keys []string) map[string]*core.Entry {
+	if slices.ContainsFunc(a.silent, st.Same) {
 		return nil
 	}
 
-	set := storeset.New(storeset.Opened(storeset.Backend, store))
-	defer set.Close()
-
-	entries := map[string]*core.Entry{}
-	for e, err := range (storeset.Report{Set: set}).Survey(ctx, core.Selection{Keys: keys}) {
+	return invocation.Within(a.inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*core.Entry {
+		store, err := a.inv.Open(a.inv.Cfg, st.WithPassword())
 		if err != nil {
 			return nil
 		}
-		entries[e.Key] = e
-	}
-	return entries
+
+		set := storeset.New(storeset.Opened(storeset.Backend, store))
+		defer set.Close()
+
+		entries := map[string]*core.Entry{}
+		for e, err := range (storeset.Report{Set: set}).Survey(ctx, core.Selection{Keys: keys}) {
+			if err != nil {
+				return nil
+			}
+			entries[e.Key] = e
+		}
+		return entries
+	})
 }

@@ -8,53 +8,70 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// silentStores are the stores for which --apply has already waited a whole --backend-timeout.
-type silentStores []config.Store
+// batch holds the jobs that have the same first store.
+type batch struct {
+	store config.Store
+	jobs  []certainJob
+}
+
+func batchesOf(jobs []certainJob) []batch {
+	byStore := map[config.Store]batch{}
+	for _, j := range jobs {
+		byStore[j.store] = batch{store: j.store, jobs: append(byStore[j.store].jobs, j)}
+	}
+	return slices.SortedFunc(maps.Values(byStore), func(a, b batch) int { return strings.Compare(a.store.URL, b.store.URL) })
+}
+
+func (b batch) installed() (all []core.InstalledJob) {
+	for _, j := range b.jobs {
+		all = append(all, j.InstalledJob)
+	}
+	return all
+}
 
 // expectJobs makes the first store of each installed job expect its schedule, and remember its move.
 // A failure is not an error, because a host must be able to install its crontab during an outage.
-func expectJobs(inv *invocation.Invocation, certain []certainJob, silent silentStores) {
-	jobs := map[config.Store][]core.InstalledJob{}
-	for _, j := range certain {
-		jobs[j.stores[0]] = append(jobs[j.stores[0]], j.InstalledJob)
-	}
-	stores := slices.SortedFunc(maps.Keys(jobs), func(a, b config.Store) int { return strings.Compare(a.URL, b.URL) })
+func (a *application) expectJobs(jobs []certainJob) {
+	batches := batchesOf(jobs)
 
-	errs := make([]error, len(stores))
+	errs := make([]error, len(batches))
 	var all sync.WaitGroup
-	for i, st := range stores {
-		if slices.ContainsFunc(silent, st.Same) {
-			errs[i] = fmt.Errorf("cannot record the schedules on %s: no response within %s", st.Shown(), ui.Duration(inv.Cfg.BackendTimeout))
-		} else {
-			all.Go(func() { errs[i] = expectIn(inv, st, jobs[st]) })
-		}
+	for i, b := range batches {
+		all.Go(func() { errs[i] = a.expect(b) })
 	}
 	all.Wait()
 
 	for _, err := range errs {
 		if err != nil {
-			inv.UI.Announce("%v (the crontab is installed, but lockrun check will not know of new or moved jobs "+
+			a.inv.UI.Announce("%v (the crontab is installed, but lockrun check will not know of new or moved jobs "+
 				"until they run or you apply the file again)", err)
-			inv.UI.Flush()
+			a.inv.UI.Flush()
 		}
+	}
+	for _, path := range a.missingFiles {
+		a.inv.UI.Announce("the SQLite file %s does not exist yet, so lockrun check and the web page will know each job only after its first run", path)
+		a.inv.UI.Flush()
 	}
 }
 
-func expectIn(inv *invocation.Invocation, st config.Store, jobs []core.InstalledJob) error {
-	cfg := *inv.Cfg
+func (a *application) expect(b batch) error {
+	if slices.ContainsFunc(a.silent, b.store.Same) {
+		return fmt.Errorf("cannot record the schedules on %s: no response within %s", b.store.Shown(), ui.Duration(a.inv.Cfg.BackendTimeout))
+	}
+
+	cfg := *a.inv.Cfg
 	cfg.ReadOnly = false
 
-	store, err := inv.Open(&cfg, st)
+	store, err := a.inv.Open(&cfg, b.store)
 	if err != nil {
-		return fmt.Errorf("cannot record the schedules on %s: %w", st.Shown(), err)
+		return fmt.Errorf("cannot record the schedules on %s: %w", b.store.Shown(), err)
 	}
 	defer store.Close()
 
-	return store.Expect(context.Background(), jobs)
+	return store.Expect(context.Background(), b.installed())
 }

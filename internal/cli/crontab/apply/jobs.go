@@ -2,6 +2,8 @@ package apply
 
 import (
 	"cmp"
+	"errors"
+	"os"
 	"slices"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
@@ -16,19 +18,26 @@ import (
 // refuses runs.
 type certainJob struct {
 	core.InstalledJob
-	line int
-
-	stores     []config.Store
-	reachesAll bool // the stores after the first are certain too
+	line  int
+	store config.Store // the first
 }
 
 // certainJobs returns the certain jobs of the new crontab, each with how it differs from the lines
 // that this host has for its key while old is installed. One job stands for all the lines that
 // share a key and a first store, because each comparison reads all of that key's lines.
-func (a *application) certainJobs(old installed.Crontab) (jobs []certainJob) {
+//
+// It also returns the SQLite files that only a job's first run will create.
+func (a *application) certainJobs(old installed.Crontab, changes []crontab.Change) (jobs []certainJob, missingFiles []string) {
 	settings, lines := newJobSettings(a.inv, old, a.o), crontab.Lines(a.next, a.o)
 	before, after := linesByKey(crontab.Lines(old.Text, a.o)), linesByKey(lines)
 	elsewhere := linesByKey(linesElsewhere(settings.cron, old, a.o))
+
+	gainsLock := map[int]bool{} // by line
+	for _, c := range changes {
+		if c.Kind == crontab.Changed && c.NewKey {
+			gainsLock[c.Line] = true
+		}
+	}
 
 	type place struct {
 		store config.Store
@@ -43,15 +52,23 @@ func (a *application) certainJobs(old installed.Crontab) (jobs []certainJob) {
 		}
 		seen[place{cfg.Backends[0], cfg.Key}] = true
 
+		// Do not create a SQLite file, because it could get the wrong owner, or hide a missing mount.
+		if path := settings.fileOf(cfg.Backends[0]); path != "" {
+			if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+				missingFiles = append(missingFiles, path)
+				continue
+			} else if err != nil {
+				continue
+			}
+		}
+
 		had, has := slices.Concat(before[l.Key], elsewhere[l.Key]), slices.Concat(after[l.Key], elsewhere[l.Key])
 		differs := func(other crontab.Line) bool { return !sameTicks(l, other) }
-		work := l.Work()
-		j := certainJob{line: l.Number, stores: cfg.Backends, reachesAll: settings.reachesAll(l, cfg.Backends[1:])}
+		j := certainJob{line: l.Number, store: cfg.Backends[0]}
 		j.InstalledJob = core.InstalledJob{
 			Key: cfg.Key, About: cfg.About, Schedule: cfg.Schedule, Zone: ticks.Zone(), Splay: cfg.Splay, Attempts: cfg.Attempts,
-			Changed:    slices.ContainsFunc(before[l.Key], differs),
-			Shared:     slices.ContainsFunc(has, differs),
-			NewCommand: had != nil && !slices.ContainsFunc(had, func(was crontab.Line) bool { return was.Work() == work }),
+			Changed: slices.ContainsFunc(before[l.Key], differs),
+			Shared:  slices.ContainsFunc(has, differs),
 		}
 
 		for _, was := range had {
@@ -62,15 +79,20 @@ func (a *application) certainJobs(old installed.Crontab) (jobs []certainJob) {
 			}
 		}
 
-		if j.Changed && len(had) == 1 && len(has) == 1 && !a.gate.forced {
-			if was, ticks := settings.of(had[0]); ticks != nil && was.Backends[0].Same(cfg.Backends[0]) {
-				j.MayMove, j.PreviousAbout = true, was.About
-				j.Previous[0] = core.ZonedSchedule{Schedule: was.Schedule, Zone: ticks.Zone()}
+		switch {
+		case a.gate.forced || len(has) != 1:
+		case had == nil:
+			j.MayMove = !gainsLock[l.Number]
+		case j.Changed && len(had) == 1:
+			if was, ticks := settings.of(had[0]); ticks != nil && was.Backends[0].Same(j.store) {
+				j.MayMove, j.Previous[0] = true, core.ZonedSchedule{Schedule: was.Schedule, Zone: ticks.Zone()}
 			}
 		}
 		jobs = append(jobs, j)
 	}
-	return jobs
+
+	slices.Sort(missingFiles)
+	return jobs, slices.Compact(missingFiles)
 }
 
 // linesElsewhere returns the lines of the system crontabs other than own, as far as they are

@@ -25,7 +25,7 @@ func TestManyLinesOnOneKey(t *testing.T) {
 		a := &application{inv: inv, o: crontab.Options{Zone: "UTC", Program: "lockrun", Commands: Commands}, next: text.String()}
 
 		return testing.AllocsPerRun(1, func() {
-			if jobs := a.certainJobs(installed.Crontab{Text: a.next}); len(jobs) == 0 || !jobs[0].Shared {
+			if jobs, _ := a.certainJobs(installed.Crontab{Text: a.next}, nil); len(jobs) == 0 || !jobs[0].Shared {
 				t.Errorf("got %+v", jobs)
 			}
 		})

@@ -1,130 +1,101 @@
 package apply
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/cli/crontab"
-	"github.com/lockrun/lockrun/internal/cli/invocation"
-	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// pauseMargin keeps the advised pause in force for a host whose cron starts the job late.
-const pauseMargin = 5 * time.Minute
+// skip is a moved job's next start, which the job's store will refuse once it has recorded the move.
+type skip struct {
+	tick    time.Time
+	refusal *objection // applies if the move cannot be recorded; may be nil
+}
 
-// secondStarts objects to each job that its new schedule would start again in the
-// same day, week, month or year, unless that start can be skipped.
-func (a *application) secondStarts(changes []crontab.Change) (objections []objection) {
-	inv, now := a.inv, time.Now()
-	moved := slices.DeleteFunc(slices.Clone(changes), func(c crontab.Change) bool {
-		return c.Move == nil || c.Move.SharedPeriod(now, c.Move.To.After(now)) == schedule.NoPeriod
-	})
+// previewMoves asks the stores which jobs with --attempts will move, and sets a.skips and
+// a.newLineMoves. A store that fails confirms no move.
+func (a *application) previewMoves() {
+	a.skips, a.newLineMoves = map[int]*skip{}, map[int]core.Move{}
+	candidates := slices.DeleteFunc(slices.Clone(a.jobs), func(j certainJob) bool { return !j.MayMove || j.Attempts == 0 })
 
-	var keys []string
-	for _, c := range moved {
-		keys = append(keys, c.Key)
-	}
-
-	entries := map[config.Store]map[string]*core.Entry{}
-	for _, c := range moved {
-		var entry *core.Entry
-		if stores := c.Move.Settings.Backends; len(stores) > 0 && !stores[0].IsUndefined() {
-			if _, queried := entries[stores[0]]; !queried {
-				entries[stores[0]] = invocation.Within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*core.Entry {
-					return entriesIn(ctx, inv, stores[0], keys)
-				})
-			}
-			entry = entries[stores[0]][c.Key]
-		}
-
-		period := startsAgain(c.Move, entry, now)
-		if period == schedule.NoPeriod {
+	for _, b := range batchesOf(candidates) {
+		store, err := a.inv.Open(a.inv.Cfg, b.store)
+		if err != nil {
 			continue
 		}
 
-		refusal := fault(c.Line, describeSecondStart(c, period, entry != nil, now))
-		if entry == nil || !a.planSkip(refusal, c.Move.To.After(now), period) {
-			objections = append(objections, refusal)
+		began := time.Now()
+		moves, err := store.PreviewMoves(context.Background(), b.installed(), a.now)
+		if store.Close(); err != nil && time.Since(began) >= a.inv.Cfg.BackendTimeout {
+			a.silent = append(a.silent, b.store)
+		}
+
+		for _, j := range b.jobs {
+			if move, found := moves[j.Key]; found && j.Previous == nil {
+				a.newLineMoves[j.line] = move
+			} else if !move.Skipped.IsZero() {
+				a.skips[j.line] = &skip{tick: move.Skipped}
+			}
 		}
 	}
-	return objections
 }
 
-var periodNames = map[schedule.Period]string{
-	schedule.Day: "today", schedule.Week: "this week", schedule.Month: "this month", schedule.Year: "this year",
-}
-
-// describeSecondStart returns the problem and its remedy. It advises a pause only for today,
-// because a pause of days or months would also block retries, and only if that pause would end
-// before the following start.
-func describeSecondStart(c crontab.Change, period schedule.Period, hasStore bool, now time.Time) string {
-	start := c.Move.To.After(now)
-	pauseEnd := c.Move.LatestStart(start).Add(pauseMargin)
-	problem := fmt.Sprintf("the new schedule would start %q a second time %s, at ", c.Key, periodNames[period])
-
-	if period != schedule.Day || !c.IsLiteral() || !pauseEnd.Before(c.Move.To.After(start)) {
-		problem += start.Local().Format("2006-01-02 15:04 MST")
-		if !hasStore {
-			problem += ", if the job has run on its old schedule, which its store cannot confirm"
-		}
-		return problem + "; apply the new schedule after that time"
-	}
-
-	problem += start.Local().Format("15:04 MST")
-	adviser := terminal.AdviserOfLine(c.Flags)
-	if !hasStore {
-		problem, adviser = problem+", and its store cannot be queried for a pause", adviser.Unvalidated()
-	}
-
-	return problem + "; first skip that start with: " + adviser.Pause(c.Key, pauseEnd.Sub(now).Round(time.Minute))
-}
-
-// startsAgain returns the period in which the next tick of the new schedule would be the job's
-// second start, or NoPeriod. e is the job's entry, or nil if the store is unavailable.
-func startsAgain(m *crontab.Move, e *core.Entry, now time.Time) (period schedule.Period) {
-	last, next := m.From.Before(now), m.To.After(now)
-
-	// Assume that the old tick has run if the store cannot show it, or cannot show it yet because
-	// the run may still be waiting.
-	if e == nil || !m.Recorded || now.Sub(last)-m.Settings.Splay < m.Settings.Wait {
-		period = m.SharedPeriod(last, next)
-	}
-	if e == nil {
-		return period
-	}
-
-	pause, outlastsAnyPause := health.PauseOf(e), m.Settings.Wait == config.WaitForever
-	if pause != nil && !outlastsAnyPause && (pause.ExpiresAt == nil || pause.ExpiresAt.After(m.LatestStart(next))) {
-		return schedule.NoPeriod
-	}
-
-	// If the job has run on the new schedule, another host has it already, and a refusal would only
-	// keep this host on the old one. Runs from before the old schedule do not count, because the
-	// job is then being moved back.
-	var ranOnNew bool
-	for _, r := range health.StartedRuns(e) { // newest first
-		tick, isTime := schedule.ParseTime(r.RunID)
-
-		switch {
-		case !isTime:
-		case m.To.Has(tick):
-			ranOnNew = true
-		case ranOnNew && m.From.Has(tick):
-			return schedule.NoPeriod
-		case tick.Before(next):
-			period = cmp.Or(period, m.SharedPeriod(tick, next))
+// recordSkips records the moves that skip a start, and returns the jobs that remain to be recorded.
+// Call it before the installation, so that no crontab has an unprotected second start, but only once
+// nothing else is refused.
+func (a *application) recordSkips() (rest []certainJob, _ error) {
+	var skipping []certainJob
+	for _, j := range a.jobs {
+		if a.skips[j.line] != nil && !a.inv.Cfg.Print {
+			skipping = append(skipping, j)
+		} else {
+			rest = append(rest, j)
 		}
 	}
 
-	if ranOnNew && !m.Recorded {
-		return schedule.NoPeriod
+	for _, b := range batchesOf(skipping) {
+		err := a.expect(b)
+		if err == nil {
+			continue
+		}
+
+		for _, j := range b.jobs {
+			if refusal := a.skips[j.line].refusal; refusal != nil {
+				a.gate.warn("cannot skip the next start of %q: %v", j.Key, err)
+				a.gate.add(*refusal)
+			}
+			delete(a.skips, j.line)
+		}
+		rest = append(rest, b.jobs...)
 	}
-	return period
+	return rest, a.gate.decide()
+}
+
+// announceMoves prints a notice for each skipped start, and for each new line that moves a job.
+// Either can cost a run, so --quiet makes them warnings instead of hiding them.
+func (a *application) announceMoves() {
+	announce, skipping, moves := a.inv.UI.Announce, "skipping", "moves"
+	if a.inv.Cfg.Quiet {
+		announce = a.inv.UI.Alarm
+	}
+	if a.inv.Cfg.Print {
+		skipping, moves = "would skip", "would move"
+	}
+
+	for _, j := range slices.Backward(a.jobs) {
+		if s := a.skips[j.line]; s != nil {
+			announce("%s the start of %q at %s, because the job has already run %s%s", skipping, j.Key,
+				s.tick.Local().Format(localTime+" MST"), periodNames[j.ZonedSchedule().Cron().Period()],
+				terminal.Then("; to run it anyway", terminal.RunAnyway(j.Key, schedule.RunID(s.tick))))
+		}
+		if move, found := a.newLineMoves[j.line]; found {
+			announce("the new line for %q %s that job from the schedule %s, with which it last ran on %s; "+
+				"if the line is another job, give it its own key", j.Key, moves, move.From, move.Holder)
+		}
+		a.inv.UI.Flush()
+	}
 }

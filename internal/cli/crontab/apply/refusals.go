@@ -2,19 +2,25 @@ package apply
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 )
 
-// compare returns the changes from old to the new crontab, and objects to those that would delete,
-// repeat or fail to protect a job, or that are probably unintended.
-func (a *application) compare(old installed.Crontab) []crontab.Change {
+// compare returns the changes from old to the new crontab, and what is wrong with them.
+func (a *application) compare(old installed.Crontab) ([]crontab.Change, []crontab.Finding) {
 	o := a.o
 	o.HasOtherSettings = hasOtherSettings(a.inv, old, o)
-	changes, findings := crontab.Compare(old.Text, a.next, o)
+	a.now = time.Now()
 
+	return crontab.Compare(old.Text, a.next, o)
+}
+
+// check objects to the changes that would delete, repeat or fail to protect a job, or that are
+// probably unintended.
+func (a *application) check(old installed.Crontab, changes []crontab.Change, findings []crontab.Finding) {
 	var faults, risks []objection
 	for _, f := range findings {
 		if f.Severity == crontab.Fault {
@@ -31,8 +37,7 @@ func (a *application) compare(old installed.Crontab) []crontab.Change {
 	a.gate.add(a.secondStarts(changes)...)
 	a.gate.add(detachedWork(changes)...)
 	a.gate.add(risks...)
-
-	return changes
+	a.checkNewKeys(changes)
 }
 
 func fault(line int, text string) objection {

@@ -58,8 +58,8 @@ func (s *jobSettings) of(l crontab.Line) (*config.Config, *schedule.Schedule) {
 		return nil, nil
 	}
 
-	// BusyBox passes the daemon's own TZ to jobs.
-	if s.cron.Kind == crontab.BusyBox && !schedule.HasZone(cfg.Schedule) {
+	// BusyBox passes the daemon's own TZ to jobs. If the caller has TZ, the daemon may have one too.
+	if s.cron.Kind == crontab.BusyBox && !schedule.HasZone(cfg.Schedule) && config.Variable(s.inv.Env, "TZ") != "" {
 		return nil, nil
 	}
 	return cfg, crontab.ScheduleIn(cfg.Schedule, config.Variable(job.env, "TZ"))
@@ -106,30 +106,19 @@ var postgresVariables = map[string]string{
 	"PGHOST": "host", "PGPORT": "port", "PGDATABASE": "dbname", "PGUSER": "user", "PGSERVICE": "service", "PGOPTIONS": "options",
 }
 
-// reachesAll reports whether each of stores is the same for the caller as for the job of l.
-func (s *jobSettings) reachesAll(l crontab.Line, stores []config.Store) bool {
-	return !slices.ContainsFunc(stores, func(st config.Store) bool { return !s.reaches(st, s.environmentOf(l.User, l.Variables())) })
-}
-
-// reaches reports whether st is the same existing store for the caller as for a job.
+// reaches reports whether st is the same store for the caller as for a job.
 func (s *jobSettings) reaches(st config.Store, job jobEnvironment) bool {
 	callers := func(name string) string { return config.Variable(s.inv.Env, name) }
 	jobs := func(name string) string { return config.Variable(job.env, name) }
 
-	// Do not create a SQLite file, because it could get the wrong owner, or hide a missing mount.
-	exists := func(path string) bool {
-		_, err := os.Stat(path)
-		return err == nil
-	}
-
 	if st.URL == "" {
 		path := home.Database(jobs, os.Geteuid())
-		return !job.isOther && callers("LOCKRUN_BACKEND") == "" && path == home.Database(callers, os.Geteuid()) && exists(path)
+		return !job.isOther && callers("LOCKRUN_BACKEND") == "" && path != "" && path == s.fileOf(st)
 	}
 
 	u, err := backends.ParseURL(st.URL)
 	if err != nil || u.Scheme == "sqlite" {
-		return err == nil && exists(u.Path)
+		return err == nil
 	}
 
 	given := parametersOf(u)
@@ -142,6 +131,17 @@ func (s *jobSettings) reaches(st config.Store, job jobEnvironment) bool {
 	// These URLs leave the cluster, account or database role to the user's own name and files.
 	isPersonal := slices.Contains([]string{"kubernetes", "dynamodb"}, u.Scheme) || (placeVariables[u.Scheme]["PGUSER"] != "" && !given["user"])
 	return !job.isOther || !isPersonal
+}
+
+// fileOf returns the path at which the caller finds st, or "" if st is not a SQLite file.
+func (s *jobSettings) fileOf(st config.Store) string {
+	if st.URL == "" {
+		return home.Database(func(name string) string { return config.Variable(s.inv.Env, name) }, os.Geteuid())
+	}
+	if u, err := backends.ParseURL(st.URL); err == nil && u.Scheme == "sqlite" {
+		return u.Path
+	}
+	return ""
 }
 
 // parametersOf returns the parameters of placeVariables for which a run ignores the environment.

@@ -26,9 +26,9 @@ func (a *application) printSystemCrontab() error {
 			a.gate.add(a.notice("compared with %s", old.Path))
 		}
 
-		changes := a.compare(old)
-		a.checkNewKeys(changes)
-		list += listOf(changes, old.Text == a.next)
+		changes, findings := a.compare(old)
+		a.check(old, changes, findings)
+		list += a.listOf(changes, old.Text == a.next)
 	}
 	if err := a.gate.decide(); err != nil {
 		return err

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
@@ -27,10 +29,19 @@ func TestMovedJobStartsAgain(t *testing.T) {
 		}
 		return e
 	}
-	paused := func(until *time.Time) *core.Entry {
+	paused := func(pauses ...core.PauseRule) *core.Entry {
 		e := ran("10T02:00")
-		e.States[0] = backends.State{State: backends.Paused, ExpiresAt: until}
+		e.Pauses = pauses
 		return e
+	}
+	marked := func(e *core.Entry, tick string) *core.Entry {
+		e.Recent = slices.Insert(e.Recent, 1, backends.Record{RunID: at(tick).Format(time.RFC3339), Outcome: backends.Succeeded, Reason: reason.Marked("")})
+		return e
+	}
+	own, all := core.PauseRule{}, core.PauseRule{Scope: backends.PrefixScope("")}
+	until := func(p core.PauseRule, end string) core.PauseRule {
+		p.Until = at(end)
+		return p
 	}
 
 	pay := func(times, options string) string { return times + " pay # lockrun: --key pay " + options }
@@ -62,11 +73,11 @@ func TestMovedJobStartsAgain(t *testing.T) {
 		"moved again":         {late, pay("0 18 * * *", "--attempts 1"), ran("10T02:00"), true},
 		"moved back":          {early, late, ran("10T02:00", "09T15:00", "08T09:00"), true},
 		"store unavailable":   {early, late, nil, true},
-		"pause too short":     {early, late, paused(new(at("10T14:59"))), true},
+		"pause too short":     {early, late, paused(until(own, "10T14:59")), true},
 		"first lock":          {"0 2 * * * pay # lockrun: skip", late, ran(), true},
 		"old run is waiting":  {pay("0 11 * * *", "--attempts 1 --splay 2h"), late + " --splay 2h", ran(), true},
-		"pause until later":   {early, late, paused(new(at("10T15:01"))), false},
-		"pause without end":   {early, late, paused(nil), false},
+		"pause until later":   {early, late, paused(until(own, "10T15:01")), false},
+		"pause without end":   {early, late, paused(own), false},
 		"other hosts moved":   {early, late, ran("10T02:00", "09T15:00", "09T02:00"), false},
 		"others have a lock":  {"0 2 * * * pay # lockrun: skip", late, ran("09T15:00"), false},
 		"did not run today":   {early, late, ran("09T02:00"), false},
@@ -78,6 +89,14 @@ func TestMovedJobStartsAgain(t *testing.T) {
 		"was twice a day":     {pay("0 2,14 * * *", "--attempts 1"), late, ran("10T02:00"), false},
 		"only another option": {late, late + " --ttl 5m", ran("10T02:00"), false},
 
+		"all are paused":            {early, late, paused(all), true},
+		"all, until later":          {early, late, paused(until(all, "10T15:01")), false},
+		"all, and the job":          {early, late, paused(all, until(own, "10T15:01")), false},
+		"pause ends during --splay": {early, late + " --splay 1h", paused(until(own, "10T15:30")), true},
+		"waits for any pause":       {early, late + " --wait forever", paused(own), true},
+		"a mark of another day":     {early, late, marked(ran("10T02:00", "09T02:00"), "09T15:00"), true},
+		"a mark of the next tick":   {early, late, marked(ran("10T02:00", "09T02:00"), "10T15:00"), false},
+
 		// Now is a Thursday.
 		"later this week":        {once("0 2 * * mon"), once("0 2 * * fri"), ran("07T02:00"), true},
 		"Sunday ends the week":   {once("0 2 * * mon"), once("0 2 * * sun"), ran("07T02:00"), true},
@@ -86,7 +105,7 @@ func TestMovedJobStartsAgain(t *testing.T) {
 		"quarterly to monthly":   {once("0 2 1 */3 *"), fifteenth, ran("01T02:00"), true},
 		"monthly, no store":      {first, fifteenth, nil, true},
 		"monthly, first lock":    {"0 2 1 * * pay # lockrun: skip", fifteenth, ran(), true},
-		"monthly, paused":        {once("0 2 10 * *"), fifteenth, paused(new(at("15T02:01"))), false},
+		"monthly, paused":        {once("0 2 10 * *"), fifteenth, paused(until(own, "15T02:01")), false},
 		"Monday begins the week": {once("0 2 * * sun"), once("0 2 * * fri"), ran("06T02:00"), false},
 		"day has passed":         {first, once("0 2 5 * *"), ran("01T02:00"), false},
 		"old day is to come":     {fifteenth, once("0 2 20 * *"), nil, false},
@@ -108,10 +127,10 @@ func TestMovedJobStartsAgain(t *testing.T) {
 		}
 
 		changes, _ := crontab.Compare(convert(c.old), convert(c.next), o)
-		if m := changes[0].Move; (m != nil && startsAgain(m, c.entry, now) != schedule.NoPeriod) != c.want {
+		if m := changes[0].Retiming; (m != nil && m.MayRepeat && startsAgain(m, c.entry, now) != schedule.NoPeriod) != c.want {
 			t.Errorf("%s: want %v", name, c.want)
 		} else if want, isChecked := messages[name]; isChecked {
-			got := describeSecondStart(changes[0], startsAgain(changes[0].Move, c.entry, now), c.entry != nil, now)
+			got := describeSecondStart(changes[0], startsAgain(changes[0].Retiming, c.entry, now), c.entry != nil, now)
 			if !regexp.MustCompile(want).MatchString(got) {
 				t.Errorf("%s: got %s, want %s", name, got, want)
 			}

@@ -32,11 +32,8 @@ func (a Adviser) ChoicesToResolve(j Job, r unresolved.Run) []Choice {
 
 // unresolvedReport returns a paragraph for each unresolved run of a key. It does not check whether
 // a run has output, because searching the history for each run could make a monitor time out.
-func unresolvedReport(e *core.Entry, v health.Verdict, advise Adviser) (paragraphs []string) {
-	if len(e.Unresolved) == 0 {
-		return nil
-	}
-
+func unresolvedReport(e *core.Entry, advise *checkAdviser) (paragraphs []string) {
+	v := health.Evaluate(e)
 	j := jobOf(e, v)
 	for _, r := range j.OtherUnresolved() {
 		lines := heading(e.Key, v.About, "has an unresolved run: "+shownKey(r.RunID))
@@ -48,7 +45,7 @@ func unresolvedReport(e *core.Entry, v health.Verdict, advise Adviser) (paragrap
 		}
 		lines = append(lines, choose("to see any stored output of this run", "", advise.Logs(e.Key, r.Token)).lines()...)
 		for _, c := range advise.ChoicesToResolve(j, r) {
-			lines = append(lines, c.lines()...)
+			lines = append(lines, advise.format(c)...)
 		}
 		paragraphs = append(paragraphs, strings.Join(oneLineEach(lines), "\n"+indent))
 	}

@@ -153,6 +153,11 @@ func (a *application) replace(place installed.Place, old installed.Crontab) erro
 	default:
 		a.inv.UI.Announce("installed; the old crontab is in %s", copied)
 	}
+
+	for _, path := range a.missingFiles {
+		a.inv.UI.Announce("the SQLite file %s does not exist yet, so lockrun check and the web page will know each job only after its first run", path)
+		a.inv.UI.Flush()
+	}
 	return nil
 }
 

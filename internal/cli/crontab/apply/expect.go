@@ -53,10 +53,6 @@ func (a *application) expectJobs(jobs []certainJob) {
 			a.inv.UI.Flush()
 		}
 	}
-	for _, path := range a.missingFiles {
-		a.inv.UI.Announce("the SQLite file %s does not exist yet, so lockrun check and the web page will know each job only after its first run", path)
-		a.inv.UI.Flush()
-	}
 }
 
 func (a *application) expect(b batch) error {

@@ -274,6 +274,16 @@ func TestATickWhoseTwinHasStartedIsNeitherMissedNorOwed(t *testing.T) {
 	})
 }
 
+func TestARerunOfASharedTickIsNoHostLeftBehind(t *testing.T) {
+	const old, moved = "0 6 1,15 * *", "0 6 1,16 * *"
+	c := newCrontabs(t, 1).apply("ab", old).until("20 12:00").apply("b", moved).until("32 12:00")
+
+	rerun := c.request("b", moved, c.time("32 06:00"))
+	rerun.Rerun = true
+	testutil.Check(t, c.run(rerun))
+	c.wantLeftBehind("32 06:00 a")
+}
+
 func TestAnOperatorsMarkIsNoHostLeftBehind(t *testing.T) {
 	c := newCrontabs(t, 1).apply("a", at14).until("2 12:00").apply("a", at9).until("2 16:00")
 	_, err := c.set.MarkDone(t.Context(), storeset.DoneRequest{Key: "k", RunID: schedule.RunID(c.time("2 14:00")), By: "anna"})

@@ -91,12 +91,15 @@ func (d *Document) describeTwin(id string) *core.Twin {
 }
 
 // lastOf returns the lease of a run id as a record, or else its newest record that matches. The
-// result is empty if the document has neither.
+// result is empty if the document has neither. Two schedules can share a tick, so lastOf considers
+// only the schedule in the run id's state.
 func (d *Document) lastOf(id string, match func(*backends.Record) bool) backends.Record {
-	if l := d.FindSlot(func(l *Slot) bool { return l.RunID == id && !l.Released }); l != nil {
+	isOwn := func(runID, expr string) bool { return runID == id && schedule.Same(expr, d.Runs[id].Schedule) }
+
+	if l := d.FindSlot(func(l *Slot) bool { return isOwn(l.RunID, l.Schedule) && !l.Released }); l != nil {
 		return l.Record(d.Key)
 	}
-	return *cmp.Or(d.Log.Newest(func(r backends.Record) bool { return r.RunID == id && match(&r) }), &backends.Record{})
+	return *cmp.Or(d.Log.Newest(func(r backends.Record) bool { return isOwn(r.RunID, r.Schedule) && match(&r) }), &backends.Record{})
 }
 
 // attemptsOfAll returns the sum of attemptsOf for the run ids.

@@ -40,9 +40,10 @@ type dailyJob struct {
 	ticks        [3]int // in each version of the crontab
 	absentOn     string // a host whose crontab lacks the job
 	leftBehind   string // a host that keeps the original line, and that check must name
+	newCommand   bool   // the move also changes the command
 
 	runs  []dailyRun // today's entries in the job's ledger
-	marks []int      // the ticks that must be marked as done
+	marks []int      // the ticks for which the previous release records a success without a run
 }
 
 type dailyRun struct {
@@ -51,19 +52,18 @@ type dailyRun struct {
 }
 
 var dailyJobs = []dailyJob{
-	// The new host's --apply skips the second start, and the previous release respects the mark.
+	// --apply skips the second start. The previous release would refuse it with a new command.
 	{key: "later", ticks: [3]int{0, 2, 2}, runs: []dailyRun{{tick: 0}}, marks: []int{2}},
+	{key: "later-released", ticks: [3]int{0, 2, 2}, newCommand: true, absentOn: oldHost, runs: []dailyRun{{tick: 0}}},
 
-	// The second tick is refused. The old host lacks behind-first, because it would race with the new
-	// host's mark.
-	{key: "behind-second", ticks: [3]int{3, 1, 1}, leftBehind: behindHost,
-		runs: []dailyRun{{1, []string{newHost, oldHost}}}, marks: []int{3}},
-	{key: "behind-first", ticks: [3]int{1, 3, 3}, leftBehind: behindHost, absentOn: oldHost,
-		runs: []dailyRun{{1, []string{behindHost}}}, marks: []int{3}},
-
-	// Without a mark, the previous release pays a second time. That is a documented limit.
-	{key: "old-second", ticks: [3]int{3, 1, 1}, leftBehind: oldHost, absentOn: behindHost,
-		runs: []dailyRun{{1, []string{newHost}}, {3, []string{oldHost}}}},
+	// The second tick is refused. The old host lacks behind-first, because a race would decide whether
+	// that tick gets a mark.
+	{key: "behind-second", ticks: [3]int{3, 1, 1}, newCommand: true, leftBehind: behindHost,
+		runs: []dailyRun{{1, []string{newHost, oldHost}}}},
+	{key: "behind-first", ticks: [3]int{1, 3, 3}, newCommand: true, leftBehind: behindHost, absentOn: oldHost,
+		runs: []dailyRun{{1, []string{behindHost}}}},
+	{key: "old-second", ticks: [3]int{3, 1, 1}, newCommand: true, leftBehind: oldHost, absentOn: behindHost,
+		runs: []dailyRun{{1, []string{newHost}}}, marks: []int{3}},
 
 	// These moves are rolled back before the day's run, after it, and after a start was skipped.
 	{key: "undone-before", ticks: [3]int{3, 4, 3}, runs: []dailyRun{{tick: 3}}},
@@ -75,13 +75,16 @@ var dailyJobs = []dailyJob{
 	{key: "dropped", ticks: [3]int{5, 5, 5}},
 }
 
-// tickOn returns the job's tick in a version of a host's crontab.
-func (j dailyJob) tickOn(host string, version int) int {
+// versionOn returns the version of the job's line in a version of a host's crontab.
+func (j dailyJob) versionOn(host string, version int) int {
 	if host == j.leftBehind {
-		version = original
+		return original
 	}
-	return j.ticks[version]
+	return version
 }
+
+// tickOn returns the job's tick in a version of a host's crontab.
+func (j dailyJob) tickOn(host string, version int) int { return j.ticks[j.versionOn(host, version)] }
 
 // movingFleet is three hosts with Debian's cron that run dailyJobs.
 type movingFleet struct {
@@ -106,8 +109,8 @@ func movedPayments(t *trial) {
 	}
 
 	f.pollCheckUntilAfter(moveAfter)
-	f.wantSkips(f.apply(newHost, moved), "later", "undone-skipped")
-	f.apply(oldHost, moved)
+	f.apply(oldHost, moved) // first, because a new command makes the previous release drop a move
+	f.wantSkips(f.apply(newHost, moved), "later", "later-released", "undone-skipped")
 
 	f.pollCheckUntilAfter(rollBackAfter)
 	f.wantSkips(f.apply(newHost, rolledBack), "undone-after")
@@ -157,9 +160,14 @@ func startMovingFleet(t *trial) movingFleet {
 func (f movingFleet) apply(name string, version int) string {
 	source := fmt.Sprintf("# lockrun: defaults -b %s --ttl 10m --timeout 1h --standby 2h\n", f.store())
 	for _, j := range dailyJobs {
+		command := "sh pay.sh " + j.key
+		if j.newCommand && j.versionOn(name, version) != original {
+			command += " --all"
+		}
+
 		if j.absentOn != name {
-			source += fmt.Sprintf("# lockrun: --key %s --attempts 1 %s\n%s sh pay.sh %[1]s\n",
-				j.key, j.options, f.tick(j.tickOn(name, version)).Format("4 15 * * *"))
+			source += fmt.Sprintf("# lockrun: --key %s --attempts 1 %s\n%s %s\n",
+				j.key, j.options, f.tick(j.tickOn(name, version)).Format("4 15 * * *"), command)
 		}
 	}
 

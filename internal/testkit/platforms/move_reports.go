@@ -21,8 +21,9 @@ func (f movingFleet) wantCheck() {
 		}
 
 		second := f.tick(max(j.ticks[original], j.ticks[moved]))
-		warning := fmt.Sprintf("lockrun: warning: a host was left behind by a move: %s still starts %q on the old schedule \"CRON_TZ=UTC %s\"; "+
-			"apply the current crontab on that host\n", f.hosts[j.leftBehind].name, j.key, f.tick(j.ticks[original]).Format("4 15 * * *"))
+		warning := fmt.Sprintf("lockrun: warning: a host was left behind by a move: %s started %q on the old schedule \"CRON_TZ=UTC %s\" at %s; "+
+			"if that host still has the old crontab, apply the current one there\n",
+			f.hosts[j.leftBehind].name, j.key, f.tick(j.ticks[original]).Format("4 15 * * *"), f.runID(j.ticks[original]))
 
 		if began.After(second.Add(leadTime)) {
 			wantText(report, warning)

@@ -2,49 +2,37 @@ package terminal
 
 import (
 	"slices"
-	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// ChoicesToResume returns the commands that end the pauses of a key. pause is the one that the key's
-// state shows, or nil, and rules are those in force. These choices are not among [Adviser.Choices],
-// because a paused job needs no attention.
-func (a Adviser) ChoicesToResume(key string, pause *backends.State, rules []core.PauseRule) (all []Choice) {
-	if pause == nil {
-		return nil
+// ChoicesToResume returns a command for each of the pauses of a key. describe returns the author,
+// time and reason of a pause, as a phrase that follows "paused". These choices are not among
+// [Adviser.Choices], because a paused job needs no attention.
+func (a Adviser) ChoicesToResume(key string, pauses []core.PauseRule, describe func(core.PauseRule) string) (all []Choice) {
+	for i, p := range pauses {
+		isCopy := slices.ContainsFunc(pauses[:i], func(other core.PauseRule) bool { return other.Scope == p.Scope })
+		if !isCopy { // one command ends the pause in all stores
+			all = append(all, a.toResume(key, p, describe(p)))
+		}
 	}
 
-	// A state does not name the scope of its pause, but has the time at which that pause was set.
-	isShown := func(r core.PauseRule) bool {
-		return r.Scope.Covers(key) && r.Since.Truncate(time.Microsecond).Equal(*pause.AcquiredAt)
-	}
-	if !slices.ContainsFunc(rules, isShown) {
-		all = append(all, choose("the job is paused; to resume it", "", a.Resume(key)))
-	}
-
-	all = append(all, a.ChoicesToResumeScopes(key, rules)...)
 	if len(all) > 1 {
 		all[0].Caution = "several pauses apply, so the job runs only after all of them have ended"
 	}
 	return all
 }
 
-// ChoicesToResumeScopes returns the commands that end the rules that cover all keys that begin with
-// prefix.
-func (a Adviser) ChoicesToResumeScopes(prefix string, rules []core.PauseRule) (all []Choice) {
-	for _, rule := range rules {
-		args := []string{"--all"}
-		if p, _ := rule.Scope.Prefix(); p != "" {
-			args = []string{"--prefix", p}
-		}
-
-		c := choose("the job is paused with "+args[0]+", so this command resumes other jobs too", "",
-			shellLine(slices.Concat([]string{"lockrun", "resume"}, a.options(), args)))
-		if rule.Scope.Covers(prefix) && !slices.Contains(all, c) { // each store has a copy of the rule
-			all = append(all, c)
-		}
+func (a Adviser) toResume(key string, pause core.PauseRule, description string) Choice {
+	prefix, isShared := pause.Scope.Prefix()
+	if !isShared {
+		return choose("paused "+description+"; to resume the job", "", a.Resume(key))
 	}
-	return all
+
+	args := []string{"--all"}
+	if prefix != "" {
+		args = []string{"--prefix", prefix}
+	}
+	return choose("paused with "+args[0]+" "+description+"; this command resumes other jobs too", "",
+		shellLine(slices.Concat([]string{"lockrun", "resume"}, a.options(), args)))
 }

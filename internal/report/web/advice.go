@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
@@ -17,38 +17,47 @@ func (j *Job) facts(key string) terminal.Job {
 	return terminal.Job{Verdict: j.Verdict, Key: key, States: j.states, Records: records, Ticks: j.ticks, Unresolved: j.unresolved}
 }
 
-// choices returns the same actions for j as the check command, or nil for a group.
+// choices returns the same actions for j as the check command, or nil for a group. It omits the
+// command that ends an automatic pause, which [choicesToResume] lists with the other pauses.
 func choices(advise terminal.Adviser, j *Job) []terminal.Choice {
 	if j.keys > 0 {
 		return nil
 	}
-	return advise.Choices(j.facts(j.Key))
+
+	facts := j.facts(j.Key)
+	facts.PausedItself = j.PausedItself && j.Misdated
+	return advise.Choices(facts)
 }
 
-// choicesToResume returns the commands that end the pauses of the page's job, except one that the
-// advice for its failure has too.
+// choicesToResume returns the commands that end the pauses of the page's key. For a group's page,
+// these are the pauses that cover all of its keys.
 func choicesToResume(advise terminal.Adviser, p *Page) []terminal.Choice {
 	j := p.Job
+	key, pauses := j.Key, j.inForce[j.Key]
+
 	switch {
+	case p.Run != nil:
+		key, pauses = p.Run.Key, j.inForce[p.Run.Key]
 	case j.Misdated: // as in check, the only advice is to correct the clock
 		return nil
 	case j.keys > 0:
-		return advise.ChoicesToResumeScopes(strings.TrimSuffix(j.Key, "*"), p.rules)
+		isNarrower := func(r core.PauseRule) bool { return !r.Scope.Covers(strings.TrimSuffix(j.Key, "*")) }
+		pauses = slices.DeleteFunc(slices.Clone(j.inForce[j.worstKey]), isNarrower)
 	}
 
-	return slices.DeleteFunc(advise.ChoicesToResume(j.Key, j.Pause, p.rules), func(c terminal.Choice) bool {
-		return j.PausedItself && j.Health == health.Failed && c.Line == advise.Resume(j.Key)
-	})
+	return advise.ChoicesToResume(key, pauses, func(r core.PauseRule) string { return describePause(r, p.At) })
 }
 
-// choicesForRun returns the actions for the page's run. A pause would refuse a rerun, so the
-// commands that end it come first.
-func choicesForRun(advise terminal.Adviser, p *Page) []terminal.Choice {
-	key, pause := p.Run.Key, p.Job.Pause
-	if p.Job.keys > 0 {
-		pause = p.Job.pauses[key]
+// pageChoices returns the actions on the page of a job or a run. A pause would refuse a rerun, so
+// the commands that end pauses come first.
+func pageChoices(advise terminal.Adviser, p *Page) []terminal.Choice {
+	switch {
+	case p.Run != nil:
+		return append(choicesToResume(advise, p), advise.ChoicesAfter(p.Job.facts(p.Run.Key), p.Run)...)
+	case len(p.Unresolved) > 0: // the page lists the pauses earlier, above the reruns of these runs
+		return choices(advise, p.Job)
 	}
-	return append(advise.ChoicesToResume(key, pause, p.rules), advise.ChoicesAfter(p.Job.facts(key), p.Run)...)
+	return append(choicesToResume(advise, p), choices(advise, p.Job)...)
 }
 
 // choicesToResolve returns the ways to resolve r. If r is also the job's failure, they include what

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
@@ -33,6 +34,15 @@ func lastHeartbeat(r *backends.Record, now time.Time) string {
 func describeOverdue(l *backends.State, now time.Time) string {
 	return fmt.Sprintf("the run started %s and has sent no heartbeat for %s. Its lease expires %s",
 		moment(*l.AcquiredAt, now), span(now.Sub(*l.RenewedAt)), moment(*l.ExpiresAt, now))
+}
+
+// describePause returns the author, times and reason of a pause, as a phrase that follows "paused".
+func describePause(p core.PauseRule, now time.Time) string {
+	text := "by " + p.By
+	if !p.Until.IsZero() {
+		text += " until " + clock(p.Until, now) + ","
+	}
+	return text + " " + sinceAndWhy(p.Since, p.Reason, now)
 }
 
 // whenAndWhere describes a record's start time, holder and duration, as the start of a sentence.

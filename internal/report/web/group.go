@@ -31,10 +31,9 @@ func (g groups) jobOf(key string) (name string, grouped bool) {
 // group summarizes the keys of a grouped job. It is zero for an ordinary job.
 type group struct {
 	keys, troubled int
-	members        []string                   // the keys, for the search
-	pauses         map[string]*backends.State // by key
-	expected       int                        // the keys that have yet to run and are not paused
-	worstKey       string                     // the key whose verdict represents the group
+	members        []string // the keys, for the search
+	expected       int      // the keys that have yet to run and are not paused
+	worstKey       string   // the key whose verdict represents the group
 }
 
 // urgency orders health states from least to most urgent. Paused ranks below OK, so that a group
@@ -51,9 +50,7 @@ func (j *Job) addToGroup(e *core.Entry, v health.Verdict) {
 	}
 
 	pause := health.PauseOf(e)
-	if pause != nil {
-		j.pauses[e.Key] = pause
-	} else if v.AwaitsFirstRun(e) {
+	if pause == nil && v.AwaitsFirstRun(e) {
 		j.expected++
 	}
 
@@ -70,6 +67,7 @@ func (j *Job) addToGroup(e *core.Entry, v health.Verdict) {
 	}
 
 	j.unresolved = append(j.unresolved, e.Unresolved...)
+	j.addPauses(e)
 	j.addRunning(e)
 	j.addMissed(e)
 	if e.States[0].State == backends.Held {
@@ -89,7 +87,7 @@ func (j *Job) describeGroup() {
 		j.Summary += fmt.Sprintf(", %d unhealthy", j.troubled)
 		j.Detail = j.worstKey + " is " + j.State.String()
 	case j.Pause != nil && j.expected > 0:
-		j.Summary += fmt.Sprintf(", %d paused", len(j.pauses))
+		j.Summary += fmt.Sprintf(", %d paused", len(j.inForce))
 	case j.Pause != nil:
 		j.Summary += ", all paused"
 	}

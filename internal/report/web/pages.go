@@ -64,7 +64,7 @@ func functions(advise terminal.Adviser) template.FuncMap {
 		"hasDuration": terminal.HasDuration, "endIsUnknown": terminal.EndIsUnknown, "lastHeartbeat": terminal.LastHeartbeat, "whenAndWhere": whenAndWhere,
 		"mayBeDead": mayBeDead,
 		"doctor":    advise.Doctor,
-		"choices":   func(j *Job) []terminal.Choice { return choices(advise, j) },
+		"choices":   func(p *Page) []terminal.Choice { return pageChoices(advise, p) },
 		"full":      func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
 
 		"plural":           plural,
@@ -73,7 +73,6 @@ func functions(advise terminal.Adviser) template.FuncMap {
 		"logs":             advise.Logs,
 		"choicesToResolve": func(r UnresolvedRun) []terminal.Choice { return choicesToResolve(advise, r) },
 		"choicesToResume":  func(p *Page) []terminal.Choice { return choicesToResume(advise, p) },
-		"choicesForRun":    func(p *Page) []terminal.Choice { return choicesForRun(advise, p) },
 		"row": func(w Window, j *Job) any {
 			return struct {
 				W Window

@@ -79,6 +79,45 @@ func TestAnAutomaticPauseIsAdvisedOnce(t *testing.T) {
 	})
 }
 
+func TestEveryPauseIsNamedBeforeAnyRerun(t *testing.T) {
+	for name, fail := range map[string]func(payments){
+		"failed":     func(p payments) { p.end(p.start(""), time.Second, backends.End{Outcome: backends.Failed}) },
+		"unresolved": func(p payments) { p.crash(""); p.crash("") },
+	} {
+		withPayments(t, func(p payments) {
+			fail(p)
+			p.pause("", reason.PauseAfter)
+			p.pause(backends.PrefixScope(""), "maria")
+
+			for _, page := range []string{p.page(""), p.runPage()} {
+				before, _, found := strings.Cut(page, "lockrun retry")
+				wantsInOrder(p.t, before, "Paused by --pause-after since", "lockrun resume k", "Paused with --all by maria since", "lockrun resume --all")
+				if !found || strings.Count(page, "lockrun resume") != 2 {
+					p.t.Errorf("%s: want two resume commands and a rerun:\n%s", name, page)
+				}
+			}
+		})
+	}
+}
+
+// The key's state shows only the pause that ends last.
+func TestAShorterPauseOfTheKeyIsListed(t *testing.T) {
+	withPayments(t, func(p payments) {
+		p.end(p.start(""), time.Second, success)
+		testutil.Check(p.t, p.Pause(p.t.Context(), "k", backends.Pause{By: "anna", Reason: "<b>audit", For: time.Hour}))
+		p.pause(backends.PrefixScope("k"), "maria")
+
+		for _, page := range []string{p.page(""), p.runPage(), p.runPage("k")} {
+			wantsInOrder(p.t, page, "Paused by anna until 01:01, since 00:01: &lt;b&gt;audit", "lockrun resume k", "lockrun resume --prefix k")
+		}
+
+		time.Sleep(time.Hour + time.Minute)
+		if page := p.page("&last=1h"); strings.Contains(page, "lockrun resume k") {
+			p.t.Errorf("a pause that has expired is listed:\n%s", page)
+		}
+	})
+}
+
 func TestAGroupsPageResumesOnlyAPauseOfAllItsKeys(t *testing.T) {
 	withPayments(t, func(p payments) {
 		p.end(p.start(""), time.Second, backends.End{Outcome: backends.Succeeded})

@@ -39,7 +39,6 @@ type View struct {
 	staleAt time.Time // when a newer View is overdue, on this host's clock; zero before the first poll
 	fleet   roster.Fleet
 	audit   []backends.Record // operator actions, newest first
-	rules   []core.PauseRule  // read only if a key is paused
 	groups  groups
 	metrics *metrics.Set
 }
@@ -198,25 +197,21 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 		return View{}, err
 	}
 
-	jobs, hosts, anyPaused := map[string]*Job{}, roster.Fleet{}, false
+	jobs, hosts := map[string]*Job{}, roster.Fleet{}
 	r.metrics.Begin()
 	err = r.feed.Poll(ctx, r.source, func(e *core.Entry, news []survey.News) {
-		now, anyPaused = e.At, anyPaused || health.PauseOf(e) != nil
+		now = e.At
 		r.add(jobs, hosts, e, news)
 	})
 	if err == nil { // the file may have appeared or disappeared during the poll
 		err = r.checkExists()
-	}
-	var rules []core.PauseRule
-	if err == nil && anyPaused && !r.o.MetricsOnly {
-		rules, err = r.source.PauseRules(ctx)
 	}
 	if err != nil {
 		return View{}, err
 	}
 
 	v := View{Store: r.source.Name(), At: now.In(r.o.Zone), Missing: !r.existed,
-		fleet: hosts, audit: audit, rules: rules, groups: r.o.Groups, metrics: r.metrics.End()}
+		fleet: hosts, audit: audit, groups: r.o.Groups, metrics: r.metrics.End()}
 	r.snapshots.reset(r.source)
 	r.cache.tidy(r.feed.Gone)
 	for name, j := range jobs {
@@ -256,7 +251,7 @@ func (r *reader) add(jobs map[string]*Job, fleet roster.Fleet, e *core.Entry, ne
 	}
 
 	if jobs[name] == nil {
-		jobs[name] = &Job{Key: name, group: group{pauses: map[string]*backends.State{}}}
+		jobs[name] = &Job{Key: name}
 	}
 	jobs[name].addToGroup(e, verdict)
 }

@@ -1,7 +1,9 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -82,14 +84,17 @@ func (j *Job) describeGroup() {
 		j.Summary += fmt.Sprintf(", %d running", len(j.Held)) + j.waiting()
 	}
 
-	switch {
-	case j.Trouble():
+	if j.Trouble() {
 		j.Summary += fmt.Sprintf(", %d unhealthy", j.troubled)
 		j.Detail = j.worstKey + " is " + j.State.String()
-	case j.Pause != nil && j.expected > 0:
-		j.Summary += fmt.Sprintf(", %d paused", len(j.inForce))
-	case j.Pause != nil:
+	}
+
+	switch {
+	case j.Pause != nil && j.expected == 0 && !j.Trouble():
 		j.Summary += ", all paused"
+	case len(j.inForce) > 0:
+		j.Summary += fmt.Sprintf(", %d paused", len(j.inForce))
+		j.Detail = cmp.Or(j.Detail, "Paused: "+fewNames(slices.Sorted(maps.Keys(j.inForce))))
 	}
 
 	switch {

@@ -16,10 +16,15 @@ type tally struct {
 	trouble, fine, running int
 	expected               int // scheduled jobs that have not run yet
 	paused                 []*Job
+	pausedMembers          int // the paused keys of groups that are not in paused
 }
 
 func tallyOf(jobs []*Job) (t tally) {
 	for _, j := range jobs {
+		if j.keys > 0 && (j.Trouble() || j.Pause == nil) {
+			t.pausedMembers += len(j.inForce)
+		}
+
 		switch {
 		case j.Trouble():
 			t.trouble++
@@ -61,7 +66,7 @@ func (p *Page) headline() {
 		p.Tone, p.Head = toneLate, counted(len(t.paused), "job")+" paused"
 	case t.fine == 0:
 		p.Tone, p.Head = toneLate, allOf(len(t.paused), t.paused[0])+" paused"
-	case len(t.paused) > 0:
+	case len(t.paused) > 0 || t.pausedMembers > 0:
 		p.Head = counted(t.fine, "job") + " healthy"
 	case t.expected > 0:
 		p.Tone, p.Head, p.Sub = toneCalm, counted(t.fine, "job")+" healthy", p.lastTrouble()
@@ -72,6 +77,9 @@ func (p *Page) headline() {
 
 	if len(t.paused) > 0 && t.trouble+t.fine+unresolved > 0 {
 		p.Head += ", " + counted(len(t.paused), "job") + " paused"
+	}
+	if t.pausedMembers > 0 {
+		p.Head += ", " + counted(t.pausedMembers, "group member") + " paused"
 	}
 	if len(t.paused) > 0 && t.trouble == 0 {
 		p.Sub = p.oldestPause(t.paused)

@@ -156,11 +156,12 @@ func (p *Page) rows() {
 	for _, j := range p.Jobs {
 		isFull := len(p.Look) == 40 || len(p.Rest) == 100
 		isLong := len(p.Look)+len(p.Rest) >= 40
+		isFine := j.State == stateFine && len(j.inForce) == 0
 
 		switch {
 		case !p.Search.matchesJob(j):
 			p.Hidden.add(j)
-		case p.Search == "" && !all && (isFull || (isLong && j.State == stateFine && j.Remarks(p.W) == nil)):
+		case p.Search == "" && !all && (isFull || (isLong && isFine && j.Remarks(p.W) == nil)):
 			p.Folded++
 			p.Hidden.add(j)
 		case j.Trouble():

@@ -60,7 +60,7 @@ func (j *Job) conditions() (all []string) {
 	if len(j.Held) > 0 {
 		all = append(all, "running")
 	}
-	if j.Pause != nil {
+	if j.Pause != nil || len(j.inForce) > 0 {
 		all = append(all, "paused")
 	}
 	if len(j.unresolved) > 0 {

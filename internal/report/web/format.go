@@ -208,6 +208,8 @@ func clock(t, now time.Time) string {
 		return "tomorrow " + t.Format("15:04")
 	case days > 0 && days < 7:
 		return t.Format("Monday 15:04")
+	case t.After(now.AddDate(0, 10, 0)): // without its year, the date would read as a recent one
+		return t.Format("2 Jan 2006 15:04")
 	}
 	return t.Format("2 Jan 15:04")
 }

@@ -56,6 +56,20 @@ func TestAGroupsNextTickIsItsMembersEarliest(t *testing.T) {
 	})
 }
 
+func TestADistantNextStartHasItsYear(t *testing.T) {
+	withPayments(t, func(p payments) {
+		time.Sleep(7 * day) // until 8 January 2000
+
+		for cron, want := range map[string]string{"0 3 5 1 *": "5 Jan 2001", "0 3 9 11 *": "9 Nov 2000", "0 3 7 11 *": "7 Nov"} {
+			time.Sleep(time.Second)
+			testutil.Check(p.t, p.Expect(p.t.Context(), []core.InstalledJob{{Key: "k", Schedule: cron, Zone: "UTC"}}))
+
+			wants(p.t, "the overview", p.overview(""), want+" 03:00")
+			wants(p.t, "the job", p.page(""), "Next run on "+want+" at 03:00")
+		}
+	})
+}
+
 func TestHealthyJobsFoldAfterFortyRows(t *testing.T) {
 	store, options := newFlaky()
 	run(t, store, "failing", backends.Failed)

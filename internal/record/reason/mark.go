@@ -6,6 +6,7 @@ const (
 	marked = "marked as done"
 	undone = "undone: "
 
+	moved      = "the job has moved"
 	repetition = "the job has moved, and this tick repeats the tick "
 )
 
@@ -16,6 +17,12 @@ func Marked(why string) string { return strings.TrimSuffix(marked+": "+why, ": "
 // IsMarked reports whether reason came from [Marked], even if it was later passed to [Undone].
 func IsMarked(reason string) bool {
 	return strings.HasPrefix(strings.TrimPrefix(reason, undone), marked)
+}
+
+// IsMarkedByMove reports whether reason is that of a mark that lockrun 1.10.0 made for a job that had
+// moved, even if it was later passed to [Undone]. All other marks are made by operators.
+func IsMarkedByMove(reason string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(reason, undone), Marked(moved))
 }
 
 // Repetition returns the reason for the mark of a tick that was refused because the tick twin of

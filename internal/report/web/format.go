@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
@@ -101,15 +102,25 @@ func explain(r *backends.Record) string {
 		return "This run " + r.Outcome.Traits().Phrase + ". The store had lost its lease or had not received its result, so another run was granted the lock."
 	case health.AskedToEnd(r):
 		return "lockrun received a signal, for example during a shutdown or handover, and forwarded it to the job. The lease was released."
-	case health.IsUndoneMark(r):
-		return "Nothing ran. An operator marked this run as succeeded, but the mark was later removed with lockrun forget."
 	case health.IsMark(r):
-		return "Nothing ran. An operator marked this run as succeeded with lockrun done, so no host will start it."
+		return explainMark(r)
 	case r.Outcome == backends.Unlocked && terminal.EndIsUnknown(r):
 		return "An operator forcibly released the lease. Its holder has not reported since, so the job's progress is unknown."
 	}
 
 	return r.Outcome.Traits().Explanation
+}
+
+func explainMark(r *backends.Record) string {
+	text := "Nothing ran. An operator marked this run as succeeded with lockrun done"
+	if reason.IsMarkedByMove(r.Reason) {
+		text = "Nothing ran. The job had moved and had already run on its other schedule. lockrun marked this tick as done"
+	}
+
+	if health.IsUndoneMark(r) {
+		return text + ", but the mark was later removed with lockrun forget."
+	}
+	return text + ", so no host will start it."
 }
 
 // Habit describes how often the job runs and how long it takes.

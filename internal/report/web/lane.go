@@ -18,7 +18,7 @@ import (
 type block struct {
 	*backends.Record
 	from, to time.Time
-	class    string // CSS class: ok, run, stop, bad, cut or none (never started)
+	class    string // CSS class: ok, run, stop, bad, cut, none (never started) or done (a mark)
 	row      int
 }
 
@@ -32,6 +32,11 @@ func runURL(r *backends.Record) string {
 	if r.Outcome == running {
 		return "job?key=" + url.QueryEscape(r.Key)
 	}
+	return detailsURL(r)
+}
+
+// detailsURL returns the link to a run's own page, which exists only once the run has ended.
+func detailsURL(r *backends.Record) string {
 	return "run?key=" + url.QueryEscape(r.Key) + "&at=" + url.QueryEscape(r.StartedAt.UTC().Format(time.RFC3339Nano))
 }
 
@@ -68,6 +73,7 @@ type lane struct {
 	w      Window
 	oldest time.Time // start of the oldest known run
 	blocks []block
+	marks  []block // done-marks, which are drawn below the runs
 	rows   int     // overlapping runs are stacked in rows
 	height float64 // per row, in pixels
 	byHost bool
@@ -162,7 +168,12 @@ func newLane(w Window, runs []*backends.Record, height float64) *lane {
 		if l.oldest.IsZero() || r.StartedAt.Before(l.oldest) {
 			l.oldest = r.StartedAt
 		}
-		if x := blockOf(r, w); x.to.After(w.From) && x.from.Before(w.To) {
+
+		switch x := blockOf(r, w); {
+		case !x.to.After(w.From) || !x.from.Before(w.To):
+		case x.class == "done":
+			l.marks = append(l.marks, x)
+		default:
 			l.blocks = append(l.blocks, x)
 		}
 	}
@@ -263,6 +274,12 @@ func (l *lane) draw() template.HTML {
 	for _, x := range l.blocks {
 		if (x.class != "ok" || !crowded) && l.standsOut(x) {
 			l.drawBlock(x)
+		}
+	}
+	for _, x := range l.marks {
+		if l.take(x.class, 0, x.from) {
+			begin, end := x.link(l.w)
+			fmt.Fprintf(l, `%s<use href="#m-done" x="%s" y="14"/>%s`, begin, percent(l.w.at(x.from)), end)
 		}
 	}
 	l.WriteString(`</svg></svg>`)

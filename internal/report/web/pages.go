@@ -62,10 +62,10 @@ func functions(advise terminal.Adviser) template.FuncMap {
 		"happened": explain, "red": red, "runGlyph": runGlyph, "runSummary": runSummary, "excerpt": excerptOf, "plain": plain,
 		"whereOutputIs": terminal.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
 		"hasDuration": terminal.HasDuration, "endIsUnknown": terminal.EndIsUnknown, "lastHeartbeat": terminal.LastHeartbeat, "whenAndWhere": whenAndWhere,
-		"mayBeDead": mayBeDead,
-		"doctor":    advise.Doctor,
-		"choices":   func(p *Page) []terminal.Choice { return pageChoices(advise, p) },
-		"full":      func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
+		"mayBeDead": mayBeDead, "listedOutcome": listedOutcome, "detailsURL": detailsURL,
+		"doctor":  advise.Doctor,
+		"choices": func(p *Page) []terminal.Choice { return pageChoices(advise, p) },
+		"full":    func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
 
 		"plural":           plural,
 		"precondition":     advise.Precondition,
@@ -211,15 +211,16 @@ func (p *Page) job() {
 		if r.EndedAt.Before(p.W.From) {
 			break
 		}
-		n[r.Outcome]++
-		if want == r.Outcome || want == "" && r.Outcome.Kind() != backends.KindSkip {
+		outcome := listedOutcome(r)
+		n[outcome]++
+		if want == outcome || want == "" && r.Outcome.Kind() != backends.KindSkip {
 			p.List = append(p.List, r)
 		}
 	}
 	if len(p.List) > 50 && p.Query.Get("all") == "" {
 		p.List, p.More = p.List[:50], true
 	}
-	for _, o := range slices.Concat(backends.Outcomes, backends.Notes) {
+	for _, o := range slices.Concat(backends.Outcomes, []backends.Outcome{marked}, backends.Notes) {
 		if n[o] > 0 {
 			p.Counts = append(p.Counts, Count{o, n[o]})
 		}
@@ -236,11 +237,11 @@ func (p *Page) run() {
 	r := all[i]
 	p.Name, p.Title, p.Run = "run", nameOf(r)+" "+outcomePhrase(r), r
 	p.Others = []*Output{p.outputOf(r)}
-	if n := slices.IndexFunc(all[i+1:], func(r *backends.Record) bool { return r.Outcome.Started() }); n >= 0 {
+	if n := slices.IndexFunc(all[i+1:], health.JobRan); n >= 0 {
 		p.Before = all[i+1+n]
 	}
 	for _, next := range all[:i] {
-		if next.Outcome.Started() {
+		if health.JobRan(next) {
 			p.After = next
 		}
 	}
@@ -252,7 +253,7 @@ func (p *Page) run() {
 	var beside []*backends.Record
 	for _, j := range p.Jobs {
 		for _, x := range j.Runs {
-			if x.Holder == r.Holder && x.Key != r.Key && x.Outcome.Started() && x.EndedAt.After(p.W.From) && x.StartedAt.Before(p.W.To) {
+			if x.Holder == r.Holder && x.Key != r.Key && health.JobRan(x) && x.EndedAt.After(p.W.From) && x.StartedAt.Before(p.W.To) {
 				beside = append(beside, x)
 			}
 		}
@@ -271,6 +272,8 @@ func runGlyph(r *backends.Record) string {
 		return "stop"
 	case health.IsUndoneMark(r):
 		return "skip"
+	case health.IsMark(r):
+		return "done"
 	case health.AskedToEnd(r):
 		return "cut"
 	}

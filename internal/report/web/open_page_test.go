@@ -194,6 +194,11 @@ func (s *site) do(action, key string) {
 	case "start-run":
 		s.lease, s.save = s.store.start(s.t)
 		s.output = ""
+	case "start-two-slots": // the older run has stored output, and the newer one becomes the current run
+		_, save := s.store.startWithSlots(s.t, 2)
+		save("older run\n")
+		s.lease, s.save = s.store.startWithSlots(s.t, 2)
+		s.output = ""
 	case "delete-snapshots":
 		s.store.deleted.Store(true)
 	case "pause":
@@ -205,6 +210,8 @@ func (s *site) do(action, key string) {
 	case "fail-with-long-names":
 		long := strings.Repeat("long", 20)
 		s.finishOn(long, key, backends.End{Outcome: backends.Failed, Reason: reason.WithNoOutput("", "/var/log/"+long)})
+	case "fail-with-long-line":
+		s.finishOn("jobs-7d9f4-x2klp", key, backends.End{Outcome: backends.Failed, Output: strings.Repeat("wide ", 3200) + "gave up\n"})
 	case "interrupt":
 		s.interrupt(key, "payroll")
 	case "select-store":

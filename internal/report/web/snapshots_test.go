@@ -43,7 +43,11 @@ func (s *snapshotStore) Snapshot(ctx context.Context, key string, token int64) (
 // start acquires the key "k" for an hour, and returns the lease and a function that stores its
 // snapshot.
 func (s *snapshotStore) start(t *testing.T) (backends.Lease, func(output string)) {
-	request := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "web-2", TTL: time.Hour, Slots: 1}
+	return s.startWithSlots(t, 1)
+}
+
+func (s *snapshotStore) startWithSlots(t *testing.T, slots int) (backends.Lease, func(output string)) {
+	request := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "web-2", TTL: time.Hour, Slots: slots}
 	l, err := s.Acquire(t.Context(), core.Request{Request: request})
 	if err != nil {
 		t.Fatal(err)

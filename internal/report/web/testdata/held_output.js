@@ -118,12 +118,60 @@ run({
     const heading = text => page.locator('section', {hasText: text}).locator('h2').innerText();
     assert.match(await heading('row-099'), /^Earlier output of the run that started .* on web-2$/);
     assert.equal(await heading('second run'), 'Output so far');
-    assert.match(await held(page).innerText(), /Newer output is below/);
+    assert.match(await held(page).innerText(), /A later run's output is below/);
 
     await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
     await page.getByText('row-099').waitFor({state: 'detached'});
     assert.match(await page.evaluate(() => document.activeElement.textContent), /^second run/);
+  },
+
+  async runLeavesThePage(site) {
+    const page = await open(site);
+    await wheel(page, -400);
+    const isKept = await remember(page, 'row-085');
+    for (const [action, argument] of [['print'], ['end-run', 'succeeded'], ['start-run'], ['succeed', 'report']]) await site.change(action, argument);
+    await isKept();
+    assert.match(await held(page).innerText(), /^This box is held\. The run may have printed more\. Close/);
+
+    await held(page).getByRole('link', {name: 'Run details'}).click();
+    await page.locator('.whole', {hasText: 'row-114'}).waitFor();
+  },
+
+  async olderRunInAnotherSlot(site) {
+    for (const [action, argument] of [['end-run', 'succeeded'], ['start-two-slots'], ['print']]) await site.awaitPoll(await site.do(action, argument));
+    const page = await open(site, undefined, {width: 1280, height: 1000});
+    await drag(page, 'row-013', 'row-014');
+    await page.mouse.up();
+    await site.change('end-run', 'succeeded');
+
+    assert.equal(await page.locator('.box', {hasText: 'older run'}).count(), 1);
+    assert.doesNotMatch(await held(page).innerText(), /below|no newer/);
+
+    await held(page).getByRole('link', {name: 'Run details'}).click();
+    await page.locator('.whole', {hasText: 'row-014'}).waitFor();
+  },
+
+  // The excerpt of the failed run equals the end of the held text, although the run printed more.
+  async repeatedLines(site) {
+    await site.awaitPoll(await site.do('print-text', 'gave up\n'.repeat(10)));
+    const page = await open(site);
+    await wheel(page, -400);
+    await site.change('end-run', 'failed');
+    assert.match(await held(page).innerText(), /may have printed more.*Show all \d+ stored lines/s);
+  },
+
+  async longLine(site) {
+    await site.awaitPoll(await site.do('fail-with-long-line', 'report'));
+    const page = await open(site, 'job?key=report', {width: 320, height: 800});
+    const {height} = await box(page).boundingBox();
+    assert.ok(height < 500, `the box is ${height} px tall`);
+    await showsLast(page, 'gave up');
+
+    await wheel(page, -400);
+    await site.change('fail', 'report');
+    assert.equal(await held(page).count(), 1);
+    await scrollsTo(page, -400);
   },
 
   async brushedWallDisplay(site) {

@@ -27,10 +27,18 @@ function holdOutput(next) {
 // heldCopy returns a copy of section whose heading and caption stay true whatever the job does next.
 function heldCopy(section, successor, next) {
   const held = section.cloneNode(true), text = s => boxOf(s).textContent.trimEnd();
-  const isWaiting = successor && !text(held).endsWith(text(successor)), isBelow = !successor && $('.output.snapshot:not(.held)', next);
-  const status = isWaiting ? 'Newer output is waiting.' : isBelow ? 'Newer output is below.' : 'There is no newer output.';
+  const isWaiting = successor && !text(held).endsWith(text(successor));
+
+  // An excerpt can match the end of the held text by coincidence, so only equal texts are proof.
+  const isComplete = successor && text(held) === text(successor);
+  const isLater = s => s.matches('.snapshot:not(.held)') && Number(s.dataset.started) > Number(held.dataset.started);
+  let status = isWaiting ? 'Newer output is waiting.' : isComplete ? 'There is no newer output.' : 'The run may have printed more.';
+  if (!successor && outputsOf(next).some(isLater)) status += " A later run's output is below.";
+
   const label = isWaiting ? 'Show it' : successor ? 'Release' : 'Close';
   const links = [...(successor ?? held).querySelectorAll('.hint a')].flatMap(a => [' ', a]);
+  const row = [...next.querySelectorAll('.runs a')].find(a => a.getAttribute('href') === held.dataset.details);
+  if (row && !links.length) links.push(' ', Object.assign(row.cloneNode(), {textContent: 'Run details'}));
 
   held.classList.add('held');
   held.classList.toggle('leaving', !successor);

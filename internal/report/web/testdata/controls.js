@@ -1,7 +1,7 @@
 // node controls.js CHROMIUM URL tests the search box, the keyboard, suggested commands and phones.
 'use strict';
 const assert = require('node:assert/strict');
-const {run, alert, warns} = require('./site.js');
+const {run, withWord, alert, warns} = require('./site.js');
 
 const names = page => page.locator('tbody th a').allInnerTexts();
 const lists = (page, want) => page.waitForFunction(want => [...document.querySelectorAll('tbody th a')].map(a => a.textContent).join() === want, want);
@@ -110,6 +110,15 @@ run({
     assert.ok(await page.evaluate(() => document.activeElement.matches('.lane a')));
     await page.keyboard.press('Enter');
     await page.waitForURL('**/job?key=k');
+  },
+
+  async narrowRunsTable(site) {
+    await site.awaitPoll(await site.do('fail-with-long-line', 'report'));
+    const page = await site.open('job?key=report');
+    await page.setViewportSize({width: 320, height: 800});
+
+    assert.equal(await withWord(page, '.runs', 'jobs-7d9f4-x2klp', range => range.getClientRects().length), 1, 'the host name wraps');
+    assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 320);
   },
 
   async phone(site) {

@@ -2,38 +2,55 @@ package compat
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
-// payer is a host with its own crontab, which has the daily payment k.
+// payer is a host with its own crontab, which has one daily payment.
 type payer struct {
 	host
-	url  string
-	noon time.Time // the hour in which the test began, in UTC
+	key       string
+	stores    string    // the options that select them, separated by spaces
+	variables []string  // that the stores need
+	noon      time.Time // the hour in which the test began, in UTC
 }
 
 // zone returns a time zone in which it is about noon.
 func (p payer) zone() string { return fmt.Sprintf("Etc/GMT%+d", p.noon.Hour()-12) }
 
-// payersAfterRun returns two hosts whose payment is due at 08:00, and has run today.
-func payersAfterRun(t *testing.T) (old, today payer) {
-	url, noon := sqliteURL(t), time.Now().UTC().Truncate(time.Hour)
-	oldHost, todaysHost := hosts(t, releases.Latest(), url)
-	oldHost.dir = t.TempDir()
-	old, today = payer{oldHost, url, noon}, payer{todaysHost, url, noon}
-
-	today.exits(0, "init")
-	today.applyHour(8).wants(0)
-	old.applyHour(8).wants(0)
-	old.pay(8, "").wants(0)
-	return old, today
+// onAnotherHost returns a payer like p that runs h's binary, and has an empty crontab.
+func (p payer) onAnotherHost(h host) payer {
+	p.host = h
+	p.dir = p.t.TempDir()
+	return p
 }
 
-func (p payer) applyHour(hour int) result {
-	return p.tryCrontab(p.zone(), fmt.Sprintf("0 %d * * * true # lockrun: --key k --attempts 1 -b %s", hour, p.url))
+// payersAfterRun returns a host like old and one like today, whose payment is due at 08:00 and has
+// run today.
+func payersAfterRun(old, today host, key, stores string, variables ...string) (_, _ payer) {
+	p := payer{key: key, stores: stores, variables: variables, noon: time.Now().UTC().Truncate(time.Hour)}
+	oldPayer, todaysPayer := p.onAnotherHost(old), p.onAnotherHost(today)
+
+	todaysPayer.apply(8, "true").wants(0)
+	oldPayer.apply(8, "true").wants(0)
+	oldPayer.pay(8, "").wants(0)
+	return oldPayer, todaysPayer
+}
+
+func payersOnSQLite(t *testing.T) (_, _ payer) {
+	url := sqliteURL(t)
+	old, today := hosts(t, releases.Latest(), url)
+	today.exits(0, "init")
+	return payersAfterRun(old, today, "k", "-b "+url)
+}
+
+func (p payer) apply(hour int, command string) result {
+	stores := "'" + strings.Join(strings.Fields(p.stores), "' '") + "'"
+	return p.tryCrontab(p.zone(), fmt.Sprintf("%s\n0 %d * * * %s # lockrun: --key %s --about pay --attempts 1 %s",
+		strings.Join(p.variables, "\n"), hour, command, p.key, stores))
 }
 
 // tickAt returns today's tick at the given local hour, in UTC.
@@ -41,8 +58,64 @@ func (p payer) tickAt(hour int) time.Time { return p.noon.Add(time.Duration(hour
 
 // pay starts the payment for today's tick at the given hour.
 func (p payer) pay(hour int, options string) result {
-	return p.try("-k k --attempts 1 "+options, "--run-id", p.tickAt(hour).Format(time.RFC3339),
+	return p.try(fmt.Sprintf("-k %s --about pay --attempts 1 %s %s", p.key, p.stores, options), "--run-id", p.tickAt(hour).Format(time.RFC3339),
 		"--schedule", fmt.Sprintf("CRON_TZ=%s 0 %d * * *", p.zone(), hour), "--", "true")
+}
+
+// wantNext checks that the job is healthy, and next starts tomorrow at the given hour.
+func (p payer) wantNext(hour int) {
+	p.t.Helper()
+	p.exits(1, "status --json "+p.stores, p.key).contains(`"health":"ok"`).contains(p.tickAt(hour + 24).Format(`"next_at":"2006-01-02T15:`))
+}
+
+// checkOldMove checks that the current build obeys the move and the mark that old stores.
+func checkOldMove(old, today payer) {
+	old.apply(16, "true").wants(0).contains("skipping the start")
+	today.wantNext(16)
+	today.pay(16, "").wants(76)
+
+	today.apply(9, "true").wants(0)
+	today.pay(9, "").wants(76).contains("the job has moved")
+}
+
+// checkMove moves a payment together with its command, and then with a new host. The previous release
+// must obey both moves, and the history must keep one run.
+func checkMove(old, today payer) {
+	today.apply(16, "true --all").wants(0).contains("skipping the start")
+	today.wantNext(16)
+	today.pay(16, "").wants(76).contains("the job has moved")
+	old.pay(16, "").wants(76)
+
+	today.onAnotherHost(today.host).apply(17, "true --all").wants(0).contains("moves that job")
+	today.pay(17, "").wants(76)
+	if runs := today.exits(0, "history --json --outcome succeeded "+today.stores, today.key).objects(); len(runs) != 1 {
+		today.t.Errorf("one run has left the successes %v", runs)
+	}
+
+	today.apply(9, "true --all").wants(0)
+	old.pay(9, "").wants(76).contains("the job has moved")
+}
+
+func TestAMoveOnTwoStores(t *testing.T) {
+	t.Parallel()
+	first, second := defaultStore("redis", "")(t).url("moves"), sqliteURL(t)
+	old, today := hosts(t, releases.Latest(), second)
+	today.exits(0, "init")
+
+	oldPayer, todaysPayer := payersAfterRun(old, today, "k", "-b "+first+" -b "+second)
+	checkMove(oldPayer, todaysPayer)
+
+	todaysPayer.stores = "-b " + second
+	todaysPayer.pay(16, "").wants(76)
+}
+
+// 1.10.0 stores the field "taken" after a change of command, and then records no move itself.
+func TestAMoveAfterThePreviousReleaseHasChangedTheCommand(t *testing.T) {
+	t.Parallel()
+	old, today := payersOnSQLite(t)
+
+	old.apply(8, "true --all").wants(0)
+	checkMove(old, today)
 }
 
 func TestThePreviousReleaseKeepsRememberedSchedules(t *testing.T) {
@@ -62,18 +135,16 @@ func TestThePreviousReleaseKeepsRememberedSchedules(t *testing.T) {
 				old.t.Errorf("prune has left %d records, want 1", len(records))
 			}
 		},
-		"apply": func(old payer) { // writes only a schedule that the store does not expect
-			old.applyHour(7).wants(0)
-			old.exits(1, "status --json k").contains(old.tickAt(7).AddDate(0, 0, 1).Format(`"next_at":"2006-01-02T15:`))
+		"apply": func(old payer) {
+			old.apply(7, "true").wants(0)
+			old.wantNext(7)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			old, today := payersAfterRun(t)
+			old, today := payersOnSQLite(t)
 
-			// This time has passed, so the move marks nothing, and only the remembered schedules
-			// prevent a second payment.
-			today.applyHour(9).wants(0)
+			today.apply(9, "true").wants(0)
 			write(old)
 			today.pay(9, "").wants(76).contains("the job has moved")
 		})
@@ -82,15 +153,9 @@ func TestThePreviousReleaseKeepsRememberedSchedules(t *testing.T) {
 
 func TestThePreviousReleaseRespectsASkippedStart(t *testing.T) {
 	t.Parallel()
-	old, today := payersAfterRun(t)
+	old, today := payersOnSQLite(t)
 
-	old.applyHour(16).wants(1).contains("a second time today")
-	today.applyHour(16).wants(0).contains("skipping the start")
-	old.applyHour(16).wants(0)
-	old.pay(16, "").wants(76)
-
-	// A refused run marks its tick too.
-	today.applyHour(9).wants(0)
-	today.pay(9, "").wants(76)
-	old.pay(9, "").wants(76)
+	today.apply(16, "true").wants(0).contains("skipping the start")
+	old.pay(16, "").wants(76).contains("the job has moved")
+	today.wantNext(16)
 }

@@ -130,8 +130,13 @@ func testData(t *testing.T, s store, r releases.Release) {
 		today.wantNextTick("expected", 10)
 	}
 
+	if r.AtLeast("1.10.0") {
+		checkOldMove(payersAfterRun(old, today, "moved", "-b "+s.url(spaceOf(r)), s.env...))
+	}
+
 	if r == releases.Latest() {
 		testSideBySide(old, today)
+		checkMove(payersAfterRun(old, today, "moving", "-b "+s.url(spaceOf(r)), s.env...))
 	}
 }
 

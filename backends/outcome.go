@@ -82,7 +82,7 @@ var outcomeTable = []Traits{
 	{Outcome: Skipped, Kind: KindSkip, Refusal: true, Phrase: "was skipped",
 		Explanation: "The command was not started, because another run held the lease or the job was paused."},
 	{Outcome: Done, Kind: KindSkip, Refusal: true, Phrase: "was already done",
-		Explanation: "The command was not started, because a run with the same scheduled time or run id had already succeeded."},
+		Explanation: "The command was not started, because a run with the same scheduled time or run id had already succeeded, or because the job had moved and had already run on its other schedule."},
 	{Outcome: Missed, Kind: KindNote, Phrase: "was missed",
 		Explanation: "The job was due, but no host started it."},
 	{Outcome: WasPaused, Kind: KindNote, Phrase: "was paused",

@@ -17,7 +17,6 @@ type Source interface {
 	snapshot.Reader
 	Name() string
 	Now(ctx context.Context) (time.Time, error)
-	PauseRules(ctx context.Context) ([]core.PauseRule, error)
 	Absence() error // see core.Backend
 	Close() error
 }

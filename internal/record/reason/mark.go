@@ -7,7 +7,7 @@ const (
 	undone = "undone: "
 
 	moved      = "the job has moved"
-	repetition = "the job has moved, and this tick repeats the tick "
+	repetition = moved + ", and this tick repeats the tick "
 )
 
 // Marked returns the reason for a success that an operator recorded with "lockrun done". why may be
@@ -25,12 +25,9 @@ func IsMarkedByMove(reason string) bool {
 	return strings.HasPrefix(strings.TrimPrefix(reason, undone), Marked(moved))
 }
 
-// Repetition returns the reason for the mark of a tick that was refused because the tick twin of
-// another schedule had succeeded.
-func Repetition(twin string) string { return Marked(repetition + twin) }
-
-// IsRepetition reports whether reason came from [Repetition].
-func IsRepetition(reason string) bool { return strings.HasPrefix(reason, Repetition("")) }
+// IsRepetition reports whether reason is that of a mark that lockrun 1.10.0 made when it refused a
+// moved job's tick.
+func IsRepetition(reason string) bool { return strings.HasPrefix(reason, Marked(repetition)) }
 
 // Undone amends a [Marked] reason to show that "lockrun forget" revoked the mark.
 func Undone(reason string) string { return undone + reason }

@@ -26,10 +26,6 @@ type flaky struct {
 	dead  atomic.Bool
 }
 
-func (f *flaky) PauseRules(ctx context.Context) ([]core.PauseRule, error) {
-	return core.Of(f.Backend).PauseRules(ctx)
-}
-
 func (f *flaky) Absence() error { return nil }
 
 func (f *flaky) Now(ctx context.Context) (time.Time, error) {

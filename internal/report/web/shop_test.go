@@ -40,8 +40,6 @@ func (s *shop) Records(context.Context, backends.Query, core.Selection) iter.Seq
 	return func(func(backends.Record, error) bool) {} // the page uses Records only for the audit log
 }
 
-func (s *shop) PauseRules(context.Context) ([]core.PauseRule, error) { return nil, nil }
-
 func (s *shop) Absence() error { return nil }
 
 func (s *shop) Survey(context.Context, core.Selection) iter.Seq2[*core.Entry, error] {

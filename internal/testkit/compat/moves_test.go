@@ -6,7 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/testkit/backdate"
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
+	"github.com/lockrun/lockrun/lease"
 )
 
 // payer is a host with its own crontab, which has one daily payment.
@@ -158,4 +163,30 @@ func TestThePreviousReleaseRespectsASkippedStart(t *testing.T) {
 	today.apply(16, "true").wants(0).contains("skipping the start")
 	old.pay(16, "").wants(76).contains("the job has moved")
 	today.wantNext(16)
+}
+
+// The skipped start must be over an hour old to be late, so package lease backdates the run and the
+// move.
+func TestThePreviousReleaseDoesNotCallASkippedStartLate(t *testing.T) {
+	t.Parallel()
+
+	for attempts, code := range map[int]int{1: 0, 0: 1} {
+		old, today := hosts(t, releases.Latest(), sqliteURL(t))
+		today.exits(0, "init")
+
+		p := payer{noon: time.Now().UTC().Truncate(time.Hour)}
+		from := core.ZonedSchedule{Schedule: "0 6 * * *", Zone: p.zone()}
+		b := core.Of(lease.New(backdate.Store{Store: today.openSQLite(), Behind: time.Since(p.tickAt(6))}, backends.Options{}))
+		defer b.Close()
+
+		l, err := b.Acquire(t.Context(), core.Plain(backends.Request{Key: "k", Owner: backends.NewOwner(), TTL: time.Hour, Slots: 1,
+			RunID: p.tickAt(6).Format(time.RFC3339), Schedule: from.Schedule, Zone: from.Zone}))
+		testutil.Check(t, err)
+		testutil.Check(t, l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}))
+		testutil.Check(t, b.Expect(t.Context(), []core.InstalledJob{{Key: "k", Schedule: "0 9 * * *", Zone: from.Zone,
+			Attempts: attempts, Changed: true, MayMove: true, Previous: []core.ZonedSchedule{from}}}))
+
+		old.exits(code, "check")
+		today.exits(code, "check")
+	}
 }

@@ -59,8 +59,7 @@ func (r *shellReader) visit(node syntax.Node) bool {
 
 	case *syntax.Redirect:
 		target := r.expand.Text(n.Word.Parts)
-		empties := n.Op == syntax.RdrOut || n.Op == syntax.RdrAll || n.Op == syntax.ClbOut
-		if empties && !strings.HasPrefix(target, "/dev/") && !strings.HasPrefix(target, "/proc/") {
+		if shellscript.Truncates(n) && !shellscript.IsDevice(target) {
 			r.truncates = target
 		}
 

@@ -34,12 +34,18 @@ func Check(text string, o Options) []Finding {
 
 // checkWrapped checks a line that already calls lockrun.
 func (c *converter) checkWrapped(j *job) {
+	script := shellscript.Read(j.forShell(c.Host.Cron), j.vars.get)
+
 	remedy := "pass the whole command line to lockrun with -c '...'"
-	if hasTestBeforeLock(shellscript.Read(j.forShell(c.Host.Cron), j.vars.get)) {
+	if hasTestBeforeLock(script) {
 		remedy = `pass the work to lockrun with -c '...', but keep any test that picks the host in front of lockrun, and write "# lockrun: skip" above such a line`
 	}
-	remedy += `; the last command's exit code then counts, so for a line like "job || alert" or "job; cleanup", ` +
-		`first read "hides the job's failure" in docs/crontab.md#warnings`
+	if len(script.Pipes) > 0 {
+		remedy += "; " + shellscript.PipelineCaution
+	} else {
+		remedy += `; the last command's exit code then counts, so for a line like "job || alert" or "job; cleanup", ` +
+			`first read "hides the job's failure" in docs/crontab.md#warnings`
+	}
 
 	j.isRefused = j.shell.err != nil
 	switch sh := j.shell; {

@@ -50,6 +50,11 @@ on one host at a time.
     lockrun --key nightly -c 'dump >backup.new && mv backup.new backup'
     lockrun status
 
+Put pipes, redirections and further commands inside -c, or they run even if the
+job is skipped. To find such mistakes in crontab lines that you wrote by hand:
+
+    crontab -l | lockrun crontab --check
+
 To run each job of a crontab on only one host (see lockrun help crontab):
 
     crontab -l | lockrun crontab --adopt -b prod --prefix shop/ \

@@ -189,6 +189,7 @@ func (l *Listener) refused(e run.Ending) {
 		l.warn(twinWarning(e))
 	case errors.Is(err, catchup.ErrNotOwed):
 		l.Progress("nothing to do: %v; %s; to run that tick anyway, add --run-id %s", err, schedule.RetryCaution, l.run.Request.RunID)
+		l.warnOfOutputUse()
 	default:
 		l.skipped(e)
 	}
@@ -205,11 +206,13 @@ func (l *Listener) skipped(e run.Ending) {
 	switch {
 	case warning != "":
 		l.warn(warning)
+		return
 	case e.Exit == run.Done:
 		l.Progress("done: %v; %s", e.Refusal, run.OnlyRerun)
 	default:
 		l.Progress("skipped: %s", e.Reason)
 	}
+	l.warnOfOutputUse()
 }
 
 // unconfirmedRelease covers both outcomes, because a write that timed out may have been stored.

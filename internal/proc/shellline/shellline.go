@@ -1,5 +1,6 @@
 // Package shellline inspects the shell command line passed to lockrun -c, so that a command that
-// cannot run on this host is detected before a lease is acquired.
+// cannot run on this host is detected before a lease is acquired. It also finds the shell command
+// line that started lockrun.
 package shellline
 
 import (

@@ -4,10 +4,12 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+
+	"mvdan.cc/sh/v3/syntax"
 )
 
-// MaxLine is the length of the longest line that OutputFile and LogPath parse. It is the limit of
-// Debian's cron, and also bounds the parser's recursion.
+// MaxLine is the length of the longest line that OutputFile, LogPath and UseOfOutput parse. It is
+// the limit of Debian's cron, and also bounds the parser's recursion.
 const MaxLine = 998
 
 // The expressions are compiled on first use, so that they do not slow down every start of lockrun.
@@ -18,6 +20,16 @@ var (
 
 // IsLogName reports whether file is named like a log, rather than like a file with a job's data.
 func IsLogName(file string) bool { return logName().MatchString(file) }
+
+// IsDevice reports whether file is under /dev or /proc, where a redirection destroys no data.
+func IsDevice(file string) bool {
+	return strings.HasPrefix(file, "/dev/") || strings.HasPrefix(file, "/proc/")
+}
+
+// Truncates reports whether a redirection empties its file.
+func Truncates(n *syntax.Redirect) bool {
+	return n.Op == syntax.RdrOut || n.Op == syntax.RdrAll || n.Op == syntax.ClbOut
+}
 
 func isPlainLog(file string) bool { return plainPath().MatchString(file) && IsLogName(file) }
 
@@ -30,7 +42,7 @@ func OutputFile(line string) (name string, redirected bool) {
 
 	s := Read(line, nil)
 	switch file := s.Path(s.Output); {
-	case s.Output == "", strings.HasPrefix(s.Output, "/dev/"), strings.HasPrefix(s.Output, "/proc/"):
+	case s.Output == "", IsDevice(s.Output):
 		return "", false
 	case isPlainLog(file):
 		return file, true

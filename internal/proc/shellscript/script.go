@@ -126,8 +126,12 @@ func ReadPastWrappers(line string, variable func(name string) string) Script {
 
 var cronic = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\bcronic(\s)`) })
 
+func parse(line string) (*syntax.File, error) {
+	return syntax.NewParser().Parse(strings.NewReader(strings.ToValidUTF8(line, "?")), "")
+}
+
 func read(line string, variable func(name string) string, pastOptions bool) Script {
-	file, err := syntax.NewParser().Parse(strings.NewReader(strings.ToValidUTF8(line, "?")), "")
+	file, err := parse(line)
 	if err != nil {
 		return Script{Unreadable: true}
 	}
@@ -292,16 +296,16 @@ func (r *scriptReader) test(clause *syntax.TestClause) Command {
 
 func (r *scriptReader) redirect(n *syntax.Redirect) {
 	file := r.Path(r.shell.Text(n.Word.Parts))
-	if strings.HasPrefix(file, "/dev/") || strings.HasPrefix(file, "/proc/") && !strings.HasPrefix(file, "/proc/sys/") {
+	if IsDevice(file) && !strings.HasPrefix(file, "/proc/sys/") {
 		return
 	}
 
-	switch n.Op {
-	case syntax.RdrIn:
+	switch {
+	case n.Op == syntax.RdrIn:
 		r.Reads = append(r.Reads, file)
-	case syntax.RdrOut, syntax.RdrAll, syntax.ClbOut:
+	case Truncates(n):
 		r.Writes = append(r.Writes, file)
-	case syntax.AppOut, syntax.AppAll:
+	case n.Op == syntax.AppOut, n.Op == syntax.AppAll:
 		r.Appends = append(r.Appends, file)
 	}
 }

@@ -83,7 +83,7 @@ func pauseHost(ctx context.Context, inv *invocation.Invocation, set *storeset.Se
 	}
 
 	running, err := set.AwaitHost(ctx, host, inv.Cfg.Wait, waitNotice(inv))
-	return stillRunning(inv, running, err)
+	return stillRunning(ctx, inv, set, running, err)
 }
 
 // resumeHost ends a drain.

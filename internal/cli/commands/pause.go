@@ -3,12 +3,16 @@ package commands
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/cli/nested"
+	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -78,7 +82,7 @@ func pause(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) e
 	}
 
 	running, err := set.Await(ctx, keys, inv.Cfg.Wait, waitNotice(inv))
-	return stillRunning(inv, running, err)
+	return stillRunning(ctx, inv, set, running, err)
 }
 
 func waitNotice(inv *invocation.Invocation) func(keys []string) {
@@ -86,13 +90,36 @@ func waitNotice(inv *invocation.Invocation) func(keys []string) {
 }
 
 // stillRunning returns the result of pause --wait, which fails if any job is still running.
-func stillRunning(inv *invocation.Invocation, running []string, err error) error {
-	if err == nil && len(running) > 0 {
-		inv.UI.Err("the pause is in effect, but jobs are still running after %s: %s; wait longer, or use %s",
-			ui.Duration(inv.Cfg.Wait), someKeys(running), inv.CommandLine("stop", "KEY"))
-		return invocation.ErrFailed
+func stillRunning(ctx context.Context, inv *invocation.Invocation, set *storeset.Set, running []string, err error) error {
+	if err != nil || len(running) == 0 {
+		return err
 	}
-	return err
+
+	advice := "wait longer, or use " + inv.CommandLine("stop", "KEY")
+	if key := enclosingKey(ctx, inv, set, running); key != "" {
+		advice = fmt.Sprintf("the run of %q encloses this command, which waits for that run too; call pause --wait outside that job", key)
+	}
+
+	inv.UI.Err("the pause is in effect, but jobs are still running after %s: %s; %s", ui.Duration(inv.Cfg.Wait), someKeys(running), advice)
+	return invocation.ErrFailed
+}
+
+// enclosingKey returns the key of an awaited run whose job has started this command, or "".
+func enclosingKey(ctx context.Context, inv *invocation.Invocation, set *storeset.Set, running []string) (key string) {
+	enclosure := nested.Enclosure(inv.Env, run.Spec{BackendTimeout: inv.Cfg.BackendTimeout})
+	if enclosure == nil {
+		return ""
+	}
+
+	set.Visit(0).Each(storeset.Leases, func(_ *storeset.Member, store core.Backend) error {
+		for r := enclosure.Runs(ctx, store); r != nil; r = r.Next {
+			if slices.Contains(running, r.Key) && (inv.Cfg.Host == "" || inv.Cfg.Host == r.Holder) {
+				key = r.Key
+			}
+		}
+		return nil
+	})
+	return key
 }
 
 func reportPausedKey(inv *invocation.Invocation, set *storeset.Set, paused storeset.Paused) {

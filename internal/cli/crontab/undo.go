@@ -20,9 +20,11 @@ func Undo(text string, o Options) (string, []Finding) {
 		if inner, flags := c.unwrap(j); inner != nil {
 			jobs[i], had[inner] = inner, flags
 			lines[j.line-1] = j.head + inner.command + inner.input + j.tail
+			c.checkJobVariables(j, inner.command+inner.input)
 		} else if j.shell.wrapped() {
 			if command := c.cutCalls(j); command != j.command {
 				lines[j.line-1], had[j] = j.head+command+j.input+j.tail, j.shell.calls[0].Flags
+				c.checkJobVariables(j, command+j.input)
 			}
 		}
 	}
@@ -38,6 +40,20 @@ func Undo(text string, o Options) (string, []Finding) {
 		}
 	}
 	return c.result(lines)
+}
+
+// jobVariable matches a variable that lockrun sets for its job.
+var jobVariable = pattern(`\bLOCKRUN_(KEY|TOKEN|OWNER|SLOT|RUN_ID|ATTEMPT|HELD|STORE)\b`)
+
+// checkJobVariables warns if command, which is j's without lockrun, reads a variable that nothing
+// sets any more. It searches the text, because the variable may be quoted for a nested shell.
+func (c *converter) checkJobVariables(j *job, command string) {
+	for _, name := range jobVariable().FindAllString(command, -1) {
+		if j.vars.get(name) == "" && !strings.Contains(command, name+"=") {
+			c.warn(j.line, "the command reads "+name+", which only lockrun sets, so the variable is empty without lockrun; edit the command before cron runs it")
+			return
+		}
+	}
 }
 
 // cutCalls returns a hand-written command without its lockrun calls. If it cannot remove all of

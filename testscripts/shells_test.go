@@ -30,8 +30,9 @@ type lockScript struct {
 }
 
 // lockScripts is keyed by file name. A script in the manual has the key "PAGE NAME", where NAME
-// follows the language in the code block's info string.
+// follows the language in the code block's info string. helpRecipe is the script in the help.
 var lockScripts = map[string]lockScript{
+	helpRecipe:                    {},
 	"docs/ci.md steps":            {isPipeline: true, keepsLock: true},
 	"docs/scripts.md deploy.sh":   {},
 	"examples/chain.sh":           {},
@@ -43,6 +44,8 @@ var lockScripts = map[string]lockScript{
 	"examples/rollout.sh":         {args: []string{"v1", "step"}},
 	"examples/segments.sh":        {args: []string{"step"}, env: []string{"SEGMENTS=2", "SLOTS=1"}, stopsSteps: true},
 }
+
+const helpRecipe = "lockrun help acquire"
 
 // drillScript is exempt from these tests, because it takes locks only on a throwaway server that it
 // starts itself. TestDrillExample runs it.
@@ -67,7 +70,8 @@ var (
 	holdsLock = regexp.MustCompile(`\blockrun +acquire\b`)
 )
 
-// findLockScripts returns the text of each script in examples/ and in the manual that takes a lock.
+// findLockScripts returns the text of each script in examples/, the manual and the help that takes
+// a lock.
 func findLockScripts(t *testing.T) map[string]string {
 	found := map[string]string{}
 	locks := func(text string) bool { return takesLock.MatchString(mentions.ReplaceAllString(text, "")) }
@@ -92,6 +96,11 @@ func findLockScripts(t *testing.T) map[string]string {
 			}
 			return nil
 		}))
+	}
+
+	help := exampleHost(t).lockrun(0, "help", "acquire").stdout()
+	if script := regexp.MustCompile(`(?m)^    #!.*\n(    .*\n)+`).FindString(help); script != "" {
+		found[helpRecipe] = script
 	}
 	return found
 }

@@ -17,7 +17,9 @@ var (
 		Name: "acquire", Needs: "--key KEY",
 		Help: "acquire a lock for a shell script and print its fencing token",
 		Long: "With --while-pid $$, the lease is renewed until the script exits. Otherwise --ttl is required, and the lease expires after that time.\n" +
-			"Release the lease with: lockrun release --key KEY --token TOKEN --status $?\n" +
+			"This script holds the lock across two steps. Select a shared store with LOCKRUN_BACKEND, or with the same -b in each command:\n" +
+			acquireRecipe +
+			"Keep the signal traps. Without them, bash releases the lock in the middle of a cancelled step, and records a success.\n" +
 			"lockrun cannot stop your script if the lease is lost, so call lockrun renew before each step that must not run twice. " +
 			"renew exits 79 if the lease is no longer held.\n" +
 			"If the lease is not granted, acquire exits 75 (held or paused), 76 (already done) or 69 (store unavailable).",
@@ -48,12 +50,24 @@ var (
 		Name: "release", Needs: "--key KEY --token N",
 		Help: "release a lease obtained with acquire",
 		Long: "Add --status $? so that a failed script is recorded as failed. Exits 79 if the lease was no longer held.\n" +
+			"In an EXIT trap, $? can be 0 after a cancellation, so also set the signal traps that lockrun help acquire shows.\n" +
 			"A lease with a run id or schedule requires --status. Without it, release frees the lock, records a failure and exits 64.",
 		Access: Writes, scope: ofHolder,
 		Options: "status",
 		Check:   checkHolder,
 	}
 )
+
+const acquireRecipe = `    #!/bin/sh
+    set -e
+    token=$(lockrun acquire --key deploy --wait 20m --while-pid $$)
+    trap 'exit 129' HUP; trap 'exit 130' INT
+    trap 'exit 141' PIPE; trap 'exit 143' TERM
+    trap 'lockrun release --key deploy --token "$token" --status $?' EXIT
+    ./migrate
+    lockrun renew --key deploy --token "$token"
+    ./switch
+`
 
 func checkRun(in *Input) {
 	switch {

@@ -170,7 +170,7 @@ func TestReadmeNamesExitCodesCorrectly(t *testing.T) {
 func TestReadmeStartsWithACommand(t *testing.T) {
 	text := readFile("README.md")
 
-	for start, most := range map[string]int{"\nlockrun --key ": 20, "`-b URL`": 80, "\n```shell\ngo run . ": 110, "\nmake test": 140} {
+	for start, most := range map[string]int{"\nlockrun --key ": 35, "`-b URL`": 95, "\n```shell\ngo run . ": 120, "\nmake test": 145, "(docs/tutorial.md)": 160} {
 		before, _, found := strings.Cut(text, start)
 		if n := len(strings.Fields(before)); !found || n > most {
 			t.Errorf("README.md has %q after %d words", start, n)

@@ -268,7 +268,7 @@ func TestOneVersionEverywhere(t *testing.T) {
 	for file, pattern := range map[string]string{
 		"CHANGELOG.md":    `(?m)^## \[(\d.*?)\]`,
 		"goreleaser.yaml": `version_template: "(.*)"`,
-		"README.md":       `lockrun_(\d.*?)_`,
+		"docs/install.md": `lockrun_(\d.*?)_`,
 	} {
 		found := regexp.MustCompile(pattern).FindStringSubmatch(readFile(file))
 		if found == nil || found[1] != version {

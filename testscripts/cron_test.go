@@ -91,6 +91,9 @@ func TestUnderCron(t *testing.T) {
 	otherZone := add(3, "")
 	otherTzdata := add(2, "")
 	changedLine := add(3, "")
+	prefixed := add(3, "")
+	backup := add(2, "")
+	failedBackup := add(2, "")
 	original := add(1, "")
 	converted := add(3, "")
 	dying := add(3, "ttl = '10s'\n")
@@ -108,6 +111,9 @@ func TestUnderCron(t *testing.T) {
 	original.mustRun("echo SETTING=on >/etc/settings")
 	converted.mustRun("echo SETTING=on >/etc/settings")
 
+	backup.withDatabase("echo new")
+	failedBackup.withDatabase("echo half; exit 1")
+
 	// This fleet has run the tick of six hours ago. Afterwards the line's cron fields were changed,
 	// but not its --schedule.
 	earlier := cronAt(time.Now().UTC().Add(-6*time.Hour), command)
@@ -121,6 +127,9 @@ func TestUnderCron(t *testing.T) {
 
 		healthy.install(cronAt(tick, line))
 		noConfig.install(cronAt(tick, line))
+		prefixed.install(cronAt(tick, strings.TrimSpace(line)+" | gzip >shop.gz\n"))
+		backup.install(cronAt(tick, backup.backupLine(t)))
+		failedBackup.install(cronAt(tick, failedBackup.backupLine(t)))
 		changedLine.install(cronAt(tick, "0 2 * * * ") + earlier)
 
 		onlyFirstJob := strings.NewReplacer("* * * * *", tick.Format("4 * * * *"), "0 2 * * *", "0 2 30 2 *", "30 3 * * *", "30 3 30 2 *")
@@ -207,6 +216,18 @@ func TestUnderCron(t *testing.T) {
 
 	t.Run("a changed line warns that nothing ran", func(t *testing.T) {
 		changedLine.wants(t, 1, `(lockrun: warning: nothing ran: .*make --schedule .*\n){3}`)
+	})
+
+	t.Run("a pipeline outside the lock causes one mail", func(t *testing.T) {
+		prefixed.wants(t, 1, outsideWarning+`"nightly" was skipped, .* empties "shop.gz".*`+pipelinesPage+`\n`)
+	})
+
+	t.Run("the README's backup survives a skip and a failed dump", func(t *testing.T) {
+		backup.wants(t, 1, "")
+		backup.wantsBackup(t, "new\n")
+
+		failedBackup.wants(t, 1, "")
+		failedBackup.wantsBackup(t, "old\n")
 	})
 
 	t.Run("a converted crontab has the effects of the original", func(t *testing.T) {

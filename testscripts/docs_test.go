@@ -325,18 +325,6 @@ func (d *document) startStore(kind string) testserver.Store {
 	return s
 }
 
-func (d *document) readme() {
-	redis := d.startStore("redis").URL
-	d.env = append(d.env, "LOCKRUN_BACKEND="+redis+"?prefix=transcript:")
-	testutil.WriteFile(d.t, d.home("installed"), "0 2 * * * ./job\n", 0o600)
-
-	d.runReplacing("redis://redis.example:6379", redis, "* /usr/local/bin/lockrun", "* lockrun", "./job.sh", "./job")
-
-	if output := d.shell("crontab -l | lockrun crontab --check"); output != "" {
-		d.t.Errorf("crontab --check on the recipe's crontab printed %s", output)
-	}
-}
-
 // tutorial makes the job run until it is killed, except in its second attempt, which must finish.
 func (d *document) tutorial() {
 	need(d.t, "redis-server", "redis-cli")
@@ -476,11 +464,5 @@ func (d *document) monitoring() {
 // block returns the text of the first code block whose info string is kind.
 func (d *document) block(kind string) string {
 	d.t.Helper()
-	for _, b := range fence.FindAllStringSubmatch(readRepo(d.t, d.name), -1) {
-		if b[1] == kind {
-			return b[2]
-		}
-	}
-	d.t.Fatalf("%s has no block %q", d.name, kind)
-	return ""
+	return blocksOf(d.t, d.name, kind)[0]
 }

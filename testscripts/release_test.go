@@ -265,7 +265,7 @@ func TestOldGoStopsRelease(t *testing.T) {
 func TestDocumentedImageBuildsAreTested(t *testing.T) {
 	tested := readRepo(t, "scripts/image-test")
 
-	for _, file := range []string{"README.md", "docs/kubernetes.md", imageFile, jobImageFile, releaseWorkflow} {
+	for _, file := range []string{"docs/install.md", "docs/kubernetes.md", imageFile, jobImageFile, releaseWorkflow} {
 		build := firstMatch(t, readRepo(t, file), `docker (build -f \S+ )`)
 		if !strings.Contains(tested, build) {
 			t.Errorf("%s has %q, and scripts/image-test does not", file, build)

@@ -24,7 +24,7 @@ var dockerCases = []testCase{
 	{"a forgotten store draws a warning", forgottenStore},
 }
 
-// documentedBuilds runs the commands of the README and the Kubernetes page. Only the first build
+// documentedBuilds runs the commands of the installation and Kubernetes pages. Only the first build
 // compiles lockrun, because the others reuse its layers.
 func documentedBuilds(t *trial) {
 	importGolang()
@@ -36,12 +36,12 @@ func documentedBuilds(t *trial) {
 	}
 
 	// The other cases mount /usr/local/bin/lockrun, so install elsewhere.
-	readme := edited(documented("README.md", "(?s)```sh\n(docker build .*?)```"), "/usr/local/bin", "installed")
+	install := edited(documented("docs/install.md", "(?s)```sh\n(docker build .*?)```"), "/usr/local/bin", "installed")
 	kubernetes := documented("docs/kubernetes.md", "(?m)^(docker build .*)")
 	jobImage := edited(documented("examples/kubernetes/Dockerfile", `(?s)(docker build .*? \.)\n`), "\n#", "\n", "registry.example/order-reconcile:plain", "app")
 
 	for _, c := range []client{debianClient, newClient} {
-		inClone(c, "rm -rf lockrun installed; mkdir installed\n"+readme)
+		inClone(c, "rm -rf lockrun installed; mkdir installed\n"+install)
 		wantText(inClone(c, "installed/lockrun -b '"+t.store()+"' --key k -- echo ran"), "ran")
 		wantSilence(inClone(c, "docker ps -aq --filter ancestor=lockrun"))
 

@@ -150,6 +150,14 @@ func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 		h.t.Errorf("the first pod of a tick printed %q, and the second %q", first, second)
 	}
 
+	// The manual's commands create a Job for an earlier tick.
+	rerun := h.bash("kubectl config set-context --current --namespace shop\n" + blocksOf(h.t, "docs/kubernetes.md", "sh rerun")[0] +
+		`kubectl get job rerun -o 'jsonpath={.spec.template.spec.containers[0].env[?(@.name=="LOCKRUN_RUN_ID")].value}'`).slow().wants(0).stdout()
+	tick := rerun[strings.LastIndex(rerun, "\n")+1:]
+	if again := runIn("job", job, argv, append(env, "LOCKRUN_RUN_ID="+tick)); !regexp.MustCompile(jobRan).MatchString(again) {
+		h.t.Errorf("the pod for the tick %q printed %q", tick, again)
+	}
+
 	history := h.at(secret["backend"]).lockrun(0, "history", "--json", "--outcome", "succeeded", "sales-report").stdout()
 	if !regexp.MustCompile(`"run_id":"[-\d]+T0[45]:00:00Z".*"holder":"eu"`).MatchString(history) {
 		h.t.Errorf("the history lacks the tick's success on eu: %s", history)

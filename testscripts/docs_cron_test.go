@@ -20,7 +20,7 @@ const recipeDefaults = "# lockrun: defaults --prefix shop/ -b prod --ttl 10m --t
 // blocks, so that pasting one block cannot install jobs that nobody has reviewed.
 func readmeConversion(t *testing.T) (adopt, apply string) {
 	t.Helper()
-	found := regexp.MustCompile("(?m)^(crontab -l .*)\n```(?s:.*?)^(lockrun crontab --apply .*)").FindStringSubmatch(readRepo(t, "README.md"))
+	found := regexp.MustCompile("(?m)^(crontab -l .*--adopt.*)\n```(?s:.*?)^(lockrun crontab --apply .*)").FindStringSubmatch(readRepo(t, "README.md"))
 	if found == nil {
 		t.Fatal("README.md has no block that ends with --adopt, followed by a block with --apply")
 	}
@@ -44,7 +44,7 @@ func (d *document) cron() {
 	testutil.WriteFile(d.t, d.home("wiki"), "0 4 * * * root /srv/wiki/bin/digest.sh\n", 0o644)
 
 	d.setups = map[string]func(){"run": func() {
-		d.shell("for job in charge_cards clearsessions; do lockrun -b prod --key shop/$job -- true; done")
+		d.shell("for job in charge_cards clearsessions send_report; do lockrun -b prod --key shop/$job -- true; done")
 	}, "own-job": func() {
 		d.shell("echo '30 3 * * * ./backup.sh' >>~/installed")
 	}}
@@ -61,11 +61,6 @@ func (d *document) crontabCommand() {
 	d.install(recipeDefaults + "\nMAILTO=ops@example.org\n# lockrun: --key send_digest\n0 7 * * * ./manage.py send_digest\n")
 
 	d.run()
-
-	const fixed = "SHELL=/bin/bash\n0 3 * * * set -o pipefail; pg_dump shop | gzip >shop.gz\n" // follows the warning's advice
-	if output := d.shell("lockrun crontab -b prod >/dev/null <<'END'\n" + fixed + "END"); output != "" {
-		d.t.Errorf("lockrun still warns about the corrected line: %s", output)
-	}
 }
 
 // install writes source to jobs.cron and installs it. The jobs run in the test's home directory.

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -116,6 +117,7 @@ func (f movingFleet) wantHosts() {
 				r.Jobs++
 			}
 		}
+		slices.Sort(r.Lacks)
 		want = append(want, fmt.Sprintf("%+v", r))
 	}
 	wantSame("the hosts", got, want)

@@ -195,7 +195,7 @@ func (d *document) exits(block string, codes []string) {
 
 // variableText matches the parts of a transcript that change between runs, such as timestamps,
 // durations and tokens.
-var variableText = regexp.MustCompile(`\d{4}-\d\d-\d\dT[0-9:]+Z|\d\d-\d\d [0-9:]{8}|\b[0-9.]+(ms|s|m)\b|\b\d{16}\b|crontab-\d{4}\S+|\(PID \d+\)| +`)
+var variableText = regexp.MustCompile(`\d{4}-\d\d-\d\dT[0-9:]+Z|\d\d-\d\d [0-9:]{8}|\d{4}-\d\d-\d\d \d\d:\d\d(?m:$| )|\b[0-9.]+(ms|s|m)\b|\b\d{16}\b|crontab-\d{4}\S+|\(PID \d+\)| +`)
 
 // console runs a transcript's commands, the lines that start with "$ ", in a pseudo-terminal and
 // compares their output with the remaining lines.

@@ -148,11 +148,8 @@ func (t *outputTracer) callConsumes(call *syntax.CallExpr) bool {
 		return false
 	}
 
-	c, _ = commandOf(call, asWritten())
-	if c.At > 0 && strings.HasPrefix(c.Words[c.At-1], "-") { // the word may be inline code
-		c.At = 0
-	}
-	t.Program = c.Name()
+	// c.Name is only a guess at what a wrapper or interpreter runs, so it may be a secret argument.
+	t.Program = path.Base(asWritten().Text(call.Args[0].Parts))
 	return true
 }
 
@@ -174,8 +171,9 @@ func (t *outputTracer) redirects(statement *syntax.Stmt) bool {
 
 // empties records that file is emptied, unless it is a device or may be a log.
 func (t *outputTracer) empties(file *syntax.Word) (recorded bool) {
-	name := t.before.Path(t.shell.Text(file.Parts))
-	if IsDevice(name) || IsLogName(name) || path.Base(name) == Unknown {
+	text := t.shell.Text(file.Parts)
+	isUnknown := strings.Trim(strings.ReplaceAll(text, Unknown, ""), "/") == ""
+	if name := t.before.Path(text); isUnknown || IsDevice(name) || IsLogName(name) {
 		return false
 	}
 

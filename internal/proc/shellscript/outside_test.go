@@ -27,6 +27,7 @@ func TestUseOfOutputNamesTheFileOrProgram(t *testing.T) {
 		"$LOCK -- a >$OUT":                        file("$OUT"),
 		"LOG=hunter2; lockrun a >$LOG":            file("$LOG"),
 		"lockrun a >f-$(date -d hunter2).sql":     file("f-$....sql"),
+		"lockrun a >/backup/$(date +%F)":          file("/backup/$..."),
 		"(cd /srv; lockrun a) >f":                 file("f"),
 		"echo a | lockrun a >f":                   file("f"),
 
@@ -36,13 +37,15 @@ func TestUseOfOutputNamesTheFileOrProgram(t *testing.T) {
 		"lockrun a | sudo tee data-a.csv | mail": piped(file("data-a.csv")),
 		"{ lockrun a | gzip; } >f":               piped(file("f")),
 
-		"lockrun a | gzip | /bin/aws s3 cp - s3://b": program("aws"),
-		"lockrun a | grep ERROR | mail ops":          program("mail"),
-		"lockrun a | timeout -s KILL 1h ssh h cat":   program("ssh"),
-		"lockrun a | (cd /srv && tar x)":             program("tar"),
-		"lockrun a | sh -c 'up -p hunter2'":          program("sh"),
-		"lockrun a | perl -e hunter2":                program("perl"),
-		"lockrun a | TOKEN=hunter2 $SEND":            program("$SEND"),
+		"lockrun a | gzip | /bin/aws s3 cp - s3://b":      program("aws"),
+		"lockrun a | grep ERROR | mail ops":               program("mail"),
+		"lockrun a | timeout -s KILL 1h ssh h cat":        program("timeout"),
+		"lockrun a | python3 01_load.py hunter2":          program("python3"),
+		"lockrun a | sh 10-up.sh postgres://u:hunter2@db": program("sh"),
+		"lockrun a | (cd /srv && tar x)":                  program("tar"),
+		"lockrun a | sh -c 'up -p hunter2'":               program("sh"),
+		"lockrun a | perl -e hunter2":                     program("perl"),
+		"lockrun a | TOKEN=hunter2 $SEND":                 program("$SEND"),
 	} {
 		if got, found := useOf(line); got != want || !found {
 			t.Errorf("%s: got %+v, want %+v", line, got, want)
@@ -55,7 +58,7 @@ func TestUseOfOutputIgnoresHarmlessAndUnknownUses(t *testing.T) {
 		"", "lockrun a", "lockrun a >'f", "a >f", "lockrun a >f " + strings.Repeat("b", MaxLine),
 		"lockrun a >>f", "lockrun a <f", "lockrun a 2>f", "lockrun a >&2", "lockrun a >/dev/null", "lockrun a >/proc/1/fd/1",
 		"lockrun a >a.log", "lockrun a >a.err", "lockrun a >logs/a.txt", "lockrun a >a-$(date +%F).log", "cd /var/log && lockrun a >f",
-		"lockrun a >$LOG", "OUT=a.log; lockrun a >$OUT", ". ./env; lockrun a >$UNEXPORTED", "lockrun a | $UNEXPORTED",
+		"lockrun a >$LOG", "OUT=a.log; lockrun a >$OUT", ". ./env; lockrun a >$UNEXPORTED", "cd /srv && lockrun a >$UNEXPORTED", "lockrun a >$UNEXPORTED/$NAME", "lockrun a | $UNEXPORTED",
 		"lockrun a >f 2>&1", "lockrun a 2>&1 | mail -E ops", "lockrun a &>f", "lockrun a |& mail", "(lockrun a) 2>&1 | mail",
 		"lockrun a | tee -a f", "lockrun a | tee --append f", "lockrun a | tee -ia f", "lockrun a | tee a.log /dev/stderr", "lockrun a | tee >(logger)",
 		"lockrun a | nice gzip >>f", "lockrun a | logger -t $(hostname)", "lockrun a | ifne mail ops", "lockrun a | { grep x || test $? = 1; }",

@@ -49,7 +49,10 @@ var jobVariable = pattern(`\bLOCKRUN_(KEY|TOKEN|OWNER|SLOT|RUN_ID|ATTEMPT|HELD|S
 // sets any more. It searches the text, because the variable may be quoted for a nested shell.
 func (c *converter) checkJobVariables(j *job, command string) {
 	for _, name := range jobVariable().FindAllString(command, -1) {
-		if j.vars.get(name) == "" && !strings.Contains(command, name+"=") {
+		_, value, isAssigned := strings.Cut(command, name+"=")
+		passesOn := strings.HasPrefix(strings.TrimLeft(value, `"'\${`), name)
+
+		if j.vars.get(name) == "" && (!isAssigned || passesOn) {
 			c.warn(j.line, "the command reads "+name+", which only lockrun sets, so the variable is empty without lockrun; edit the command before cron runs it")
 			return
 		}

@@ -17,10 +17,11 @@ func undoWarnings(text string) string {
 
 func TestUndoWarnsOfLockrunsVariables(t *testing.T) {
 	for text, warns := range map[string]bool{
-		mustWrap(t, "@daily rm -rf spool/$LOCKRUN_RUN_ID", options):       true,
-		mustWrap(t, `@daily sh -c 'rm -r "${LOCKRUN_RUN_ID}/"'`, options): true,
-		"@daily lockrun -k k -c 'rm -rf spool/$LOCKRUN_RUN_ID'":           true,
-		"@daily lockrun -k k -- printenv LOCKRUN_RUN_ID":                  true,
+		mustWrap(t, "@daily rm -rf spool/$LOCKRUN_RUN_ID", options):                   true,
+		mustWrap(t, `@daily sh -c 'rm -r "${LOCKRUN_RUN_ID}/"'`, options):             true,
+		"@daily lockrun -k k -c 'rm -rf spool/$LOCKRUN_RUN_ID'":                       true,
+		`@daily lockrun -k k -c 'docker run -e LOCKRUN_RUN_ID="$LOCKRUN_RUN_ID" img'`: true,
+		"@daily lockrun -k k -- printenv LOCKRUN_RUN_ID":                              true,
 
 		mustWrap(t, "@daily rm -rf spool/$LOCKRUN_RUN_IDS $MY_LOCKRUN_RUN_ID", options): false,
 		mustWrap(t, "@daily echo $LOCKRUN_BACKEND", options):                            false,

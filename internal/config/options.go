@@ -74,7 +74,7 @@ var Options = []Option{
 		Help: "run this command line with $SHELL or /bin/sh, so that the lock also covers pipes and redirections"},
 	{Name: "timeout", at: func(c *Config) any { return &c.Timeout }, scope: ofRun, Arg: "D", Def: "none",
 		Help: "time limit for the command, including all retries"},
-	{Name: "grace", at: func(c *Config) any { return &c.Grace }, scope: ofRun, Arg: "D", Def: "10s, at most TTL/6",
+	{Name: "grace", at: func(c *Config) any { return &c.Grace }, scope: ofRun, Arg: "D", Def: "10s, or TTL/6 if less",
 		Help: "time between SIGTERM and SIGKILL when lockrun stops the command. " +
 			"If a SIGTERM that you send ends the command, its other processes first get this long to clean up"},
 	{Name: "retries", at: func(c *Config) any { return &c.Retries }, scope: ofRun, Arg: "N", Def: "0",

@@ -130,8 +130,26 @@ func (c *calendar) latest(t time.Duration) time.Duration {
 	}
 }
 
+// countInMonth returns the number of ticks in the month of t.
+func (c *calendar) countInMonth(t time.Duration) int {
+	year, month, _ := c.local(t).Date()
+	first := time.Date(year, month, 1, 0, 0, 0, 0, c.zone)
+	return len(c.ticks(span{first.Sub(epoch), first.AddDate(0, 1, 0).Sub(epoch)}))
+}
+
+// sharesTick reports whether c and o have one zone, and a tick in common. Each day of the month
+// falls on each weekday within three years.
+func (c *calendar) sharesTick(o *calendar) bool {
+	return c.zone.String() == o.zone.String() && slices.ContainsFunc(c.ticks(span{0, 3 * 365 * day}), o.has)
+}
+
 // hasNearer reports whether c has a tick that is strictly nearer to t than tick is.
 func (c *calendar) hasNearer(t, tick time.Duration) bool {
 	distance := (t - tick).Abs()
 	return len(c.ticks(span{t - distance + 1, t + distance})) > 0
+}
+
+// frequency returns a value that two schedules share if they list equally many hours and dates.
+func (c *calendar) frequency() [4]int {
+	return [4]int{len(c.hours), len(c.days), len(c.months), len(c.weekdays)}
 }

@@ -21,8 +21,19 @@ func (w *world) checkMoves() {
 	m := moves{w, w.eras()}
 
 	for _, i := range w.installs {
-		m.checkSkip(i)
+		m.checkPreview(i)
 		m.observeInstall(i)
+	}
+	for _, c := range w.commands {
+		if c.Verb == Status && c.succeeded() && !c.faulted() {
+			m.checkNextStart(c)
+			m.checkLeftBehind(c)
+		}
+	}
+	w.checkSuccessRecords()
+
+	if w.plan.OneFile {
+		w.checkOneFile()
 	}
 
 	for _, r := range w.runs {
@@ -57,6 +68,11 @@ func (r *run) tick() scheduledTick { return scheduledTick{r.Schedule, tickOf(r.R
 
 // obeysTwins reports whether the twins of r's tick can refuse r.
 func (r *run) obeysTwins() bool { return r.Attempts > 0 && !r.Rerun }
+
+// succeededBefore reports whether the store had confirmed r's success before t.
+func (r *run) succeededBefore(t time.Duration) bool {
+	return r.outcome == backends.Succeeded && r.releasedAt < t
+}
 
 // mayHaveUsedAttempt reports whether a store may have counted an attempt for r by the given time.
 func (r *run) mayHaveUsedAttempt(by time.Duration) bool {
@@ -94,7 +110,7 @@ func (m moves) checkStart(r *run) {
 		}
 
 		starts++
-		if o.outcome == backends.Succeeded && o.releasedAt < r.earliestGrant() {
+		if o.succeededBefore(r.earliestGrant()) {
 			m.violate(MovedOnce, "%s starts %s, although %s has completed %s", r.name, r.RunID, o.name, o.RunID)
 		}
 		if o.job.ran.has(r.job.ran.from) {
@@ -103,12 +119,6 @@ func (m moves) checkStart(r *run) {
 	}
 	if r.Attempts > 0 && starts >= r.Attempts {
 		m.violate(MovedOnce, "%s starts %s with --attempts %d, although that tick and its twins have had %d", r.name, r.RunID, r.Attempts, starts)
-	}
-
-	for _, i := range m.installs {
-		if i.skipped != nil && i.tick == r.tick().at && i.life.to < r.earliestGrant() {
-			m.violate(MovedOnce, "%s starts %s, which %s has skipped", r.name, r.RunID, i.name)
-		}
 	}
 }
 
@@ -120,24 +130,18 @@ func (m moves) countsAsSuccess(o *run, by time.Duration) bool {
 	}
 
 	closed := func(r *run) bool { return r.sameRun(o) && r.outcome == backends.Done && r.life.from < o.life.from }
-	skipped := func(i *install) bool { return i.skipped != nil && i.tick == o.tick().at && i.life.from < o.life.from }
-	return o.Rerun && o.mayHaveUsedAttempt(by) && (slices.ContainsFunc(m.runs, closed) || slices.ContainsFunc(m.installs, skipped))
+	return o.Rerun && o.mayHaveUsedAttempt(by) && slices.ContainsFunc(m.runs, closed)
 }
 
 // checkDone checks that r was refused as done because its tick or a twin had succeeded. An earlier
-// run or an Install may have found that twin, and marked the tick.
+// run may have found that twin, and marked the tick.
 func (m moves) checkDone(r *run) {
 	var causes []*run
 	for _, o := range m.runs {
 		found := func(by *run) bool {
 			return by.sameRun(r) && by.life.from <= r.refusedAt && m.countsAsSuccess(o, by.acquiring().to+longestDelay) && m.mayRepeat(by, o)
 		}
-		skipped := func(i *install) bool {
-			marked := i.skipped != nil || i.faulted()
-			return marked && i.tick == r.tick().at && i.life.from < r.refusedAt && m.maySkipFor(i, o)
-		}
-
-		if slices.ContainsFunc(m.runs, found) || slices.ContainsFunc(m.installs, skipped) {
+		if slices.ContainsFunc(m.runs, found) {
 			causes = append(causes, o)
 		}
 	}
@@ -146,7 +150,6 @@ func (m moves) checkDone(r *run) {
 		m.violate(PeriodRuns, "%s is refused as done, but neither %s nor a twin has succeeded", r.name, r.RunID)
 		return
 	}
-	m.checkSameWork(r, causes)
 
 	if !slices.ContainsFunc(causes, r.sameRun) {
 		m.observeRefusal(r, causes[0], "has succeeded")
@@ -159,8 +162,8 @@ func (m moves) checkDone(r *run) {
 // checkSkipped checks that r was skipped because of a pause, a busy key, or the attempts of its
 // tick and that tick's twins.
 func (m moves) checkSkipped(r *run) {
-	var causes, running []*run
-	used := 0
+	var causes []*run
+	used, twinRuns := 0, false
 
 	for _, o := range m.runs {
 		if !o.mayHaveUsedAttempt(r.refusedAt) || (o.RunID != "" && !m.mayRepeat(r, o)) {
@@ -171,15 +174,12 @@ func (m moves) checkSkipped(r *run) {
 		if o.faulted() { // each of its requests may have been granted
 			used += len(o.acquireTimes)
 		}
-		if m.holding(o).meets(r.acquiring()) {
-			running = append(running, o)
-		}
+		twinRuns = twinRuns || m.holding(o).meets(r.acquiring())
 	}
 
 	switch {
 	case m.inTheWay(r), m.mayBeOutdated(r, m.runs):
-	case r.obeysTwins() && used >= r.Attempts, len(running) > 0:
-		m.checkSameWork(r, causes)
+	case r.obeysTwins() && used >= r.Attempts, twinRuns:
 	default:
 		m.violate(PeriodRuns, "%s is skipped, but nothing blocks %s: %v", r.name, r.RunID, r.refusal)
 	}
@@ -194,43 +194,6 @@ func (m moves) checkSkipped(r *run) {
 	}
 }
 
-// checkSameWork checks that r was not refused only because of another job on its key. It does not
-// depend on the definition of twins, so it also finds a set-up for which that is too wide.
-func (m moves) checkSameWork(r *run, causes []*run) {
-	if !slices.ContainsFunc(causes, func(o *run) bool { return o.Work == r.Work || o.sameRun(r) }) {
-		m.violateUnless(m.unseenJob(r, causes[0]), PeriodRuns, "%s loses %s to %s, which is another job", r.name, r.RunID, causes[0].name)
-	}
-}
-
-// unseenJob returns the reasons why the store may not have known that r and o are different jobs.
-func (m moves) unseenJob(r, o *run) (exemptions []exemption) {
-	for _, i := range m.installs {
-		takes := (slices.Contains(i.to, r.Schedule) || slices.Contains(i.to, o.Schedule)) && i.life.from < r.refusedAt
-		joins := len(i.to) == 1 && i.From != i.To && m.precedesMove(i) && !m.haveAlternated(i.From, i.To, i).surely
-
-		exemptions = append(exemptions, exemptIf(takes && i.faulted() && !i.installed, unrecordedLine), exemptIf(takes && joins, sameLine))
-	}
-	return exemptions
-}
-
-// precedesMove reports whether another host later leaves the schedule that i installs, and none
-// has left it yet.
-func (m moves) precedesMove(i *install) bool {
-	first := slices.IndexFunc(m.installs, func(o *install) bool { return o.From == i.To && o.To != i.To })
-	return first > slices.Index(m.installs, i) && m.installs[first].host != i.host
-}
-
-// maySkipFor reports whether the success of o may have allowed i to skip its tick.
-func (m moves) maySkipFor(i *install, o *run) bool {
-	if !m.countsAsSuccess(o, i.life.to) {
-		return false
-	}
-
-	return slices.ContainsFunc(m.resultsOf(i), func(t transition) bool {
-		return t.moved && t.hasTwinAt(scheduledTick{i.To, i.tick}, o.tick().at)
-	})
-}
-
 // before returns everything that the key may have remembered when i began.
 func (m moves) before(i *install) []remembered { return m.eras[slices.Index(m.installs, i)].possible }
 
@@ -241,46 +204,58 @@ func (m moves) resultsOf(i *install) (all []transition) {
 	return all
 }
 
-// checkSkip checks that i skipped its tick exactly if it recorded a move, and both a twin and the
-// key's last run had succeeded.
-func (m moves) checkSkip(i *install) {
-	if i.tick == never {
+// checkPreview checks that i announced the move that it recorded.
+func (m moves) checkPreview(i *install) {
+	if !i.previewed {
 		return
 	}
 
-	var last *run
-	settled := true // the store knows the result of every earlier run
-	for _, r := range m.runs {
-		if r.mayHaveUsedAttempt(i.life.to) {
-			settled = settled && r.releasedAt < i.life.from && !r.faulted()
-			if last == nil || r.grantedAt > last.grantedAt {
-				last = r
-			}
-		}
+	move := i.preview[defaultKey]
+	results := slices.DeleteFunc(m.resultsOf(i), func(t transition) bool { return t.from != move.From.Schedule })
+	if len(results) == 0 {
+		m.violate(TruePreview, "%s announces a move from %q, but the possible results are %q", i.name, move.From.Schedule, m.resultsOf(i))
+		return
 	}
-	// With several slots, the run that started last need not be the run that ended last.
-	settled = settled && last != nil && !slices.ContainsFunc(m.runs, func(r *run) bool { return r != last && r.job.ran.meets(last.job.ran) })
+	if move.From.Schedule == "" {
+		return
+	}
 
-	requiresSkip := func(o *run) bool {
-		joins := func(t transition) bool { return t.moved && t.joins(scheduledTick{i.To, i.tick}, o.tick()) }
-		return o.outcome == backends.Succeeded && o.releasedAt < i.life.from && every(m.resultsOf(i), joins)
+	last, orNone := m.lastFinished(i)
+	if i.From == "" && !slices.ContainsFunc(last, func(r *run) bool { return r.name == move.Holder }) {
+		m.violate(TruePreview, "%s names %q as the holder of the last run", i.name, move.Holder)
+	}
+
+	if orNone || len(last) > 1 { // the last run is uncertain
+		last = []*run{nil}
+	}
+	m.checkSkip(i, results, last[0])
+}
+
+// checkSkip checks that i, which records a move with one of results, skipped the next tick exactly
+// if both a twin and the key's last run had succeeded. last is nil if that run is uncertain.
+func (m moves) checkSkip(i *install, results []transition, last *run) {
+	next, skipped := scheduledTick{i.To, calendarOf(i.To).next(i.At)}, i.preview[defaultKey].Skipped
+
+	var twinSucceeded answer
+	for _, o := range m.runs {
+		joins := func(t transition) bool { return t.joins(next, o.tick()) }
+		mayJoin := func(t transition) bool { return t.hasTwinAt(next, o.tick().at) }
+
+		twinSucceeded.surely = twinSucceeded.surely || (o.succeededBefore(i.life.from) && every(results, joins))
+		twinSucceeded.maybe = twinSucceeded.maybe || (m.countsAsSuccess(o, i.life.to) && slices.ContainsFunc(results, mayJoin))
 	}
 
 	switch {
-	case i.skipped == nil:
-		if settled && !i.faulted() && slices.ContainsFunc(m.runs, requiresSkip) {
-			if last.outcome == backends.Succeeded {
-				m.violate(SkipsSecondStart, "%s does not skip %s, although its twin has succeeded", i.name, nameOf(i.tick))
-			}
-			m.reach("moves: a failure keeps --apply from skipping")
-		}
-	case !slices.ContainsFunc(m.runs, func(o *run) bool { return m.maySkipFor(i, o) }):
-		m.violate(PeriodRuns, "%s skips %s, but no twin has succeeded", i.name, nameOf(i.tick))
-	case i.unmarked:
-		m.violate(MovedOnce, "%s skips %s, but does not mark it in every store", i.name, nameOf(i.tick))
-	case settled && last.outcome != backends.Succeeded:
-		m.violate(SkipsSecondStart, "%s skips %s, although the last run, %s, ended as %s", i.name, nameOf(i.tick), last.name, last.outcome)
-	default:
-		m.reach("moves: --apply skips a second start")
+	case !skipped.IsZero() && (skipped.Sub(epoch) != next.at || !twinSucceeded.maybe || i.Attempts == 0):
+		m.violate(TruePreview, "%s skips %v, which is not the next tick or has no successful twin", i.name, skipped)
+	case last == nil, i.Attempts == 0:
+	case !skipped.IsZero() && last.outcome != backends.Succeeded:
+		m.violate(TruePreview, "%s skips %v, although the last run, %s, ended as %s", i.name, skipped, last.name, last.outcome)
+	case !skipped.IsZero():
+		m.reachAll(map[string]bool{"--apply skips a second start": true, "a new line's start is skipped": i.From == ""})
+	case twinSucceeded.surely && last.outcome == backends.Succeeded:
+		m.violate(TruePreview, "%s does not skip %s, although its twin has succeeded", i.name, nameOf(next.at))
+	case twinSucceeded.surely:
+		m.reach("moves: a failure keeps --apply from skipping")
 	}
 }

@@ -26,6 +26,7 @@ type command struct {
 	brokenAt time.Duration // when unlock reported them, before its wait
 	stopped  []storeset.Stopped
 	records  []backends.Record
+	entry    *core.Entry // what Status has read
 
 	foundDone bool // lockrun done had nothing to mark
 }
@@ -47,7 +48,7 @@ func (w *world) startCommand(spec Command) *command {
 
 		c.sync(func() {
 			c.answered, c.err, c.keys, c.stopped, c.records = true, told.err, told.keys, told.stopped, told.records
-			c.resumed, c.foundDone = told.resumed, told.foundDone
+			c.resumed, c.foundDone, c.entry = told.resumed, told.foundDone, told.entry
 			w.log(c.name, "ends; done: %t, refused: %t", c.succeeded(), c.refused())
 		})
 	})
@@ -85,6 +86,10 @@ func (c *command) carryOut(set *storeset.Set, told *command) (err error) {
 	case Prune:
 		removed := func(key string) { told.keys = append(told.keys, key) }
 		err = set.Prune(c.ctx, storeset.PruneRequest{PruneOptions: core.PruneOptions{Idle: c.For, OnIdle: removed}})
+	case Status:
+		for entry, failure := range (storeset.Report{Set: set}).Survey(c.ctx, core.Selection{Keys: keys.Names}) {
+			told.entry, err = entry, failure
+		}
 	case History, Table:
 		told.records, err = c.history(set)
 	}

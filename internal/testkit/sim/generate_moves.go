@@ -53,8 +53,7 @@ func (t timing) String() string {
 // cronLine is a line of a crontab.
 type cronLine struct {
 	timing
-	work    string // see Run.Work
-	command int    // changes with the line's command
+	about string // may change with the line's command
 }
 
 // edition is the content of a source crontab from a given time.
@@ -62,28 +61,6 @@ type edition struct {
 	at     time.Duration
 	lines  []cronLine
 	forced bool // it is applied with --force
-}
-
-// holding is the period in which a host has a line.
-type holding struct {
-	cronLine
-	span
-}
-
-// collides reports whether the lines of two jobs have one schedule at the same time, or may both
-// start one tick. They are then one job to lockrun, even without a move.
-func (h holding) collides(o holding) bool {
-	if h.work == o.work {
-		return false
-	}
-
-	own, other := calendarOf(h.String()), calendarOf(o.String())
-	if own == other && h.meets(o.span) {
-		return true
-	}
-
-	both := span{max(own.latest(h.from), other.latest(o.from)), min(h.to, o.to)} // retry starts the latest tick
-	return slices.ContainsFunc(own.ticks(both), other.has)
 }
 
 // mover builds a plan in which a job moves.
@@ -96,82 +73,38 @@ type mover struct {
 
 	used     []timing        // by any source
 	installs []time.Duration // when they start
-	holdings []holding
 }
 
 func generateMoves(seed uint64) Plan {
 	g := mover{generator: &generator{Rand: rand.New(rand.NewPCG(seed, 11)), odds: map[string]int{}, plan: Plan{Seed: seed, Moves: true}}}
-	g.faulty = g.IntN(3) == 0
+	g.plan.OneFile = g.either()
+	g.faulty = !g.plan.OneFile && g.either()
 	g.chooseStores()
 	g.chooseJob()
-
-	if g.IntN(8) == 0 {
-		g.handover()
-	} else {
-		g.edits()
-	}
+	g.hosts()
 	g.incidents()
 
 	slices.SortStableFunc(g.plan.Steps, func(a, b Step) int { return cmp.Compare(a.start(), b.start()) })
 	return g.plan
 }
 
-// edits adds hosts whose sources are edited at random.
-func (g *mover) edits() {
-	source := g.source([]cronLine{{timing: g.first}}, pick(g.Rand, 1, 1, 2, 2, 3, 6))
+// hosts adds hosts whose sources are edited at random.
+func (g *mover) hosts() {
+	line := cronLine{g.first, "pay"}
+	if !g.plan.OneFile && g.IntN(8) == 0 {
+		line.about = ""
+	}
+
+	source := g.source([]cronLine{line}, pick(g.Rand, 1, 2, 2, 3, 3, 4, 6))
 	g.crontabHost("a", source, 0)
 	g.crontabHost("b", source, pick(g.Rand, 0, 60, 100, 100))
 
-	switch g.IntN(6) {
-	case 0:
+	switch n := g.IntN(6); {
+	case n == 0:
 		g.crontabHost("c", source, 50)
-	case 1: // another region's job on the same key, which may be installed only later
-		lines := []cronLine{{timing: g.unused(g.first), work: "regional"}}
-		g.crontabHost("c", g.source(lines[:g.IntN(2)], 1+g.IntN(2)), 0)
-	}
-
-	for _, h := range g.holdings {
-		if slices.ContainsFunc(g.holdings, h.collides) {
-			g.clearWork()
-			return
-		}
-	}
-}
-
-func (g *mover) clearWork() {
-	for n, step := range g.plan.Steps {
-		if r, isRun := step.(Run); isRun {
-			r.Work = ""
-			g.plan.Steps[n] = r
-		}
-	}
-}
-
-// handover adds one deployment, in which a job moves and a second job takes its old time. The hosts
-// apply it in any order.
-func (g *mover) handover() {
-	old, moved, second := cronLine{timing: g.first}, cronLine{timing: g.unused(g.first)}, cronLine{timing: g.first, work: "second"}
-	had := map[string][]cronLine{"a": {old}, "b": {old}}
-	gets := map[string][]cronLine{"a": {moved}, "b": {moved}, "c": {second}}
-
-	order := []string{"a", "b", "c"}
-	g.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
-
-	switch g.IntN(3) {
-	case 0:
-		regional := second
-		regional.minuteOfDay = (regional.minuteOfDay + 7*60 + 7) % (24 * 60)
-		had["c"] = []cronLine{regional}
-	case 1:
-		gets["a"], gets["c"], had["c"] = []cronLine{moved, second}, gets["b"], had["b"]
-	}
-
-	at := calendarOf(old.String()).next(g.from+2*g.period) + pick(g.Rand, 10*time.Minute, g.period/3)
-	for _, host := range order {
-		at += 2 * time.Minute
-		g.cron(host, had[host], span{g.from, at}, span{})
-		g.install(host, at, had[host], edition{lines: gets[host]})
-		g.cron(host, gets[host], span{at, at + 3*g.period/2}, span{})
+	case n < 3 && !g.plan.OneFile: // another region's crontab has the same key
+		line.timing = g.unused(g.first)
+		g.crontabHost("c", g.source([]cronLine{line}, 1+g.IntN(2)), 0)
 	}
 }
 
@@ -187,6 +120,9 @@ func (g *mover) chooseStores() {
 func (g *mover) chooseJob() {
 	g.options = Run{TTL: time.Minute, Job: pick(g.Rand, time.Second, time.Second, 70*time.Second), Attempts: pick(g.Rand, 0, 1, 1, 1, 1, 1, 2, 2), Slots: pick(g.Rand, 0, 0, 2),
 		Standby: pick(g.Rand, 0, 0, 2*time.Minute), Wait: pick(g.Rand, 0, 0, 0, 100*time.Second)}
+	if g.plan.OneFile {
+		g.options.Attempts = max(g.options.Attempts, 1)
+	}
 
 	g.first = timing{period: pick(g.Rand, oneDay, oneDay, oneDay, oneWeek, oneMonth), dayOfPeriod: pick(g.Rand, 0, 1, 27, g.IntN(28)),
 		minuteOfDay: pick(g.Rand, 30, 23*60+30, 60*g.IntN(24), 60*g.IntN(24)), twoPerPeriod: g.IntN(10) == 0}
@@ -245,7 +181,7 @@ func (g *mover) source(lines []cronLine, edits int) []edition {
 
 	at := g.from + g.upTo(3*g.period/2)
 	for range edits {
-		e := edition{at: at, lines: g.edit(editions), forced: g.IntN(20) == 0}
+		e := edition{at: at, lines: g.edit(editions), forced: !g.plan.OneFile && g.IntN(10) == 0}
 		editions = append(editions, e)
 		at += g.upTo(pick(g.Rand, g.period/8, 2*g.period/time.Duration(edits)))
 	}
@@ -255,25 +191,29 @@ func (g *mover) source(lines []cronLine, edits int) []edition {
 // edit returns the lines of the edition that follows editions.
 func (g *mover) edit(editions []edition) []cronLine {
 	lines := slices.Clone(editions[len(editions)-1].lines)
-	if len(lines) == 0 {
-		return []cronLine{{timing: pick(g.Rand, g.used...), work: "regional"}}
+	wasCommentedOut := len(lines) == 0
+	if wasCommentedOut {
+		lines = slices.Clone(editions[len(editions)-2].lines)
 	}
+	newAbout := fmt.Sprint("pay v", len(editions))
 
 	switch n := g.IntN(16); {
 	case n < 3 && len(editions) > 1:
 		return editions[len(editions)-2].lines
-	case n < 6 && len(lines) > 1:
+	case n < 8 && len(lines) > 1:
 		return slices.Delete(lines, n%2, n%2+1)
-	case n == 3 && len(editions) > 1:
-		lines[0].command++
-	case n == 4:
+	case n < 5 && !wasCommentedOut:
+		return nil
+	case n == 5, n == 6:
+		lines[0].about = newAbout
+	case n == 7:
 		lines[0].timing = pick(g.Rand, g.used...)
-	case n == 5 && len(editions) > 1:
-		lines = append(lines, cronLine{timing: pick(g.Rand, g.first, g.unused(g.first)), work: "second", command: -len(editions)})
+	case n < 10 && len(editions) > 1 && !g.plan.OneFile:
+		lines = append(lines, cronLine{pick(g.Rand, g.first, g.unused(g.first)), "audit"})
 	default:
 		lines[0].timing = g.unused(lines[0].timing)
-		if g.IntN(20) == 0 {
-			lines[0].command++
+		if g.IntN(5) == 0 {
+			lines[0].about = newAbout
 		}
 	}
 	return slices.CompactFunc(lines, func(a, b cronLine) bool { return a.String() == b.String() })

@@ -10,7 +10,8 @@ import (
 // This file turns the editions of a source crontab into the steps of its hosts.
 
 // crontabHost adds the Installs and runs of a host. It misses each edition with a probability of
-// misses percent, and may then be down for a while and apply the source later.
+// misses percent, and may then be down for a while and apply the source later. A new host may
+// replace it, with the current edition or an old one.
 func (g *mover) crontabHost(host string, source []edition, misses int) {
 	end := g.from + g.busy
 
@@ -29,25 +30,37 @@ func (g *mover) crontabHost(host string, source []edition, misses int) {
 			times = append(times, max(e.at, down.to)+g.upTo(2*g.period))
 		}
 	}
+	if g.IntN(3) == 0 {
+		times = append(times, g.from+g.upTo(g.busy))
+	}
 	slices.Sort(times)
 
 	has, since := source[0].lines, g.from
+	if g.plan.OneFile || g.either() {
+		since = g.installTime(since, nil)
+		g.install(host, since, nil, source[0])
+	}
+
+	replacements := pick(g.Rand, 0, 30, 30, 100) // in percent
 	for _, at := range times {
 		if at = g.installTime(max(at, since), has); at > end {
 			break
 		}
 
-		e := source[0]
-		for _, later := range source {
-			if later.at < at {
-				e = later
+		g.cron(host, has, span{since, at}, down)
+
+		written := slices.DeleteFunc(slices.Clone(source), func(e edition) bool { return e.at >= at })
+		e, isOutdated := written[len(written)-1], misses > 0 && g.IntN(3) == 0
+		switch {
+		case g.IntN(100) < replacements:
+			host, has = host+"'", nil
+			if isOutdated {
+				e = edition{lines: pick(g.Rand, written...).lines}
 			}
-		}
-		if misses > 0 && g.IntN(6) == 0 { // the host's copy of the source is out of date
+		case isOutdated:
 			e = edition{lines: has}
 		}
 
-		g.cron(host, has, span{since, at}, down)
 		g.install(host, at, has, e)
 		has, since = e.lines, at
 	}
@@ -79,8 +92,10 @@ func (g *mover) install(host string, at time.Duration, had []cronLine, e edition
 		return strings.Join(schedules, lineSeparator)
 	}
 
-	i := Install{At: at, Host: host, From: join(had), To: join(e.lines), Attempts: g.options.Attempts, Force: e.forced, Unchecked: g.IntN(4) == 0}
-	i.NewCommand = len(had) == 1 && len(e.lines) == 1 && had[0].command != e.lines[0].command
+	i := Install{At: at, Host: host, From: join(had), To: join(e.lines), Attempts: g.options.Attempts, Force: e.forced}
+	if len(e.lines) > 0 {
+		i.About = e.lines[0].about
+	}
 	if g.faulty {
 		i.Mishap = g.mishap()
 	}
@@ -92,15 +107,13 @@ func (g *mover) install(host string, at time.Duration, had []cronLine, e edition
 		g.add(r)
 	}
 	if len(e.lines) == 1 && g.IntN(4) == 0 {
-		g.add(g.retry(host, e.lines[0], at+g.upTo(g.period/4)))
+		g.add(g.retry(host, e.lines[0], at+time.Minute+g.upTo(g.period/4)))
 	}
 }
 
 // cron adds the runs of lines during the period, except while the host is down.
 func (g *mover) cron(host string, lines []cronLine, during, down span) {
 	for _, l := range lines {
-		g.holdings = append(g.holdings, holding{l, during})
-
 		for _, tick := range calendarOf(l.String()).ticks(during) {
 			if down.has(tick) {
 				continue
@@ -122,7 +135,7 @@ func (g *mover) cron(host string, lines []cronLine, during, down span) {
 
 func (g *mover) runOf(host string, l cronLine, at time.Duration) Run {
 	r := g.options
-	r.At, r.Host, r.Schedule, r.Work = at, host, l.String(), l.work
+	r.At, r.Host, r.Schedule, r.About = at, host, l.String(), l.about
 	r.Fails = g.uses("fails") || g.IntN(10) == 0
 
 	switch {
@@ -144,10 +157,13 @@ func (g *mover) retry(host string, l cronLine, at time.Duration) Run {
 	return r
 }
 
-// incidents adds pauses, outages and prune commands around the plan's runs and Installs.
+// incidents adds pauses, outages, reports and prune commands around the plan's runs and Installs.
 func (g *mover) incidents() {
 	for _, step := range g.plan.Steps {
 		at := step.start()
+		if g.IntN(5) == 0 {
+			g.add(Command{At: at + g.upTo(pick(g.Rand, 5*time.Minute, g.period/2)), Verb: Status})
+		}
 
 		switch {
 		case g.IntN(4) > 0:

@@ -6,9 +6,11 @@ import (
 )
 
 func TestMoves(t *testing.T) {
+	reached := map[string]int{}
 	for seed := *first; seed < *first+max(*seeds, 10); seed++ {
-		checkPlan(t, fmt.Sprint("seed ", seed), generateMoves(seed))
+		addReached(reached, checkPlan(t, fmt.Sprint("seed ", seed), generateMoves(seed)))
 	}
+	logReached(t, reached)
 }
 
 func init() { rareCases = append(rareCases, rareMoves...) }
@@ -21,11 +23,13 @@ var rareMoves = []string{
 	"moves: a fifth schedule displaces the oldest",
 	"moves: a host that was left behind is refused",
 	"moves: a host that was left behind runs first",
-	"moves: a job leaves a time that is taken",
 	"moves: a job moves again",
 	"moves: a job moves back",
 	"moves: a move replaces another",
-	"moves: a new command drops a move",
+	"moves: a new line has an earlier schedule",
+	"moves: a new line moves a job",
+	"moves: a new line with a new time is no move",
+	"moves: a new line's start is skipped",
 	"moves: a retry is refused",
 	"moves: a run follows a drained twin",
 	"moves: a run follows a paused twin",
@@ -44,6 +48,14 @@ var rareMoves = []string{
 	"moves: a twin is running",
 	"moves: an old line is applied again",
 	"moves: another schedule drops a move",
+	"moves: check names a host whose run has ended as done",
+	"moves: check names a host whose run has ended as succeeded",
+	"moves: one file: a line returns with a new time",
+	"moves: one file: a new host brings the new time",
+	"moves: one file: a new host has an old file",
+	"moves: one file: a second start is prevented",
+	"moves: one file: the two lines have different descriptions",
+	"moves: the next start omits a tick",
 	"moves: twins are half a day apart",
 	"moves: twins have different zones",
 	"moves: twins share a month",

@@ -20,6 +20,7 @@ type Plan struct {
 	MixedTzdata bool // some runs have a Shift, and only the rule OneTwin is checked
 	Applies     bool // the plan has Apply commands, and only the rules for expectations are checked
 	Moves       bool // the plan has Installs, and is checked by checkMoves
+	OneFile     bool // with Moves: all hosts install versions of one line; see checkOneFile
 
 	IgnoresApplies bool // the Apply commands do nothing; Play sets this for its comparison
 }
@@ -64,12 +65,11 @@ type Run struct {
 
 	Shift time.Duration // how much later the host's tzdata puts the tick; RunID must include it
 
-	Work string // tells apart different jobs on one key, in a plan with Moves
-
 	With string // additional keys, such as "web heavy=2"
 
 	Holder string // a unique name for a Drain to refer to; default "runN"
 
+	About      string
 	RunID      string
 	Schedule   string        // determines the run id, unless RunID is set
 	CatchUp    time.Duration // requires a Schedule and no RunID
@@ -104,8 +104,8 @@ type Run struct {
 // Verb is the subcommand that an operator runs.
 type Verb string
 
-// Each verb is a lockrun subcommand. Apply is crontab --apply, and Table is history including the
-// missed ticks.
+// Each verb is a lockrun subcommand. Apply is crontab --apply, Table is history including the
+// missed ticks, and Status reads what status and check report.
 const (
 	Pause   Verb = "pause"
 	Resume  Verb = "resume"
@@ -115,6 +115,7 @@ const (
 	Done    Verb = "done"
 	Apply   Verb = "apply"
 	Prune   Verb = "prune"
+	Status  Verb = "status"
 	History Verb = "history"
 	Table   Verb = "history with gaps"
 )
@@ -144,10 +145,8 @@ type Install struct {
 
 	From, To string // the schedules of the host's lines before and after, separated by "; "
 	Attempts int    // of the new line
-
-	NewCommand bool
-	Force      bool
-	Unchecked  bool // it finds no second start, as if the job had run only after that check
+	About    string // of the new line; a store sees a new command only as a new description
+	Force    bool
 
 	Mishap Mishap
 }

@@ -1,15 +1,17 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/lockrun/lockrun/backends"
 )
 
 // This file counts the rare cases of the plans in which a job moves.
 
-func (m moves) reachAll(cases map[string]bool) {
+func (w *world) reachAll(cases map[string]bool) {
 	for what, happened := range cases {
 		if happened {
-			m.reach("moves: " + what)
+			w.reach("moves: " + what)
 		}
 	}
 }
@@ -21,18 +23,19 @@ func (m moves) observeInstall(i *install) {
 		return
 	}
 
-	after := results[0]
-	dropped := before.newest() != "" && after.newest() == ""
+	after, isNewLine := results[0], i.From == "" && i.mayMove()
+	moved, dropped := after.from != "", len(before) > 0 && len(after.remembered) == 0
 	m.reachAll(map[string]bool{
-		"a job moves back":                      after.moved && before.has(i.To) && before.newest() == i.From,
-		"a job moves again":                     after.moved && len(after.schedules) > 2,
-		"a fifth schedule displaces the oldest": after.moved && before.has(i.From) && !after.has(before.schedules[0]),
-		"a move replaces another":               after.moved && before.newest() != "" && !before.has(i.From),
-		"a new command drops a move":            dropped && i.NewCommand,
+		"a job moves back":                      moved && before.has(i.To) && before.newest() == after.from,
+		"a job moves again":                     moved && len(after.remembered) > 2,
+		"a fifth schedule displaces the oldest": moved && before.has(after.from) && !after.has(before[0]),
+		"a move replaces another":               moved && len(before) > 0 && !before.has(after.from),
+		"a new line moves a job":                moved && isNewLine,
+		"a new line has an earlier schedule":    isNewLine && after.isEarlier(i.To),
+		"a new line with a new time is no move": isNewLine && len(before) > 0 && !after.has(i.To),
 		"a second line drops a move":            dropped && len(i.to) > 1,
-		"another schedule drops a move":         dropped && len(i.to) == 1 && !i.NewCommand,
-		"a job leaves a time that is taken":     !after.moved && before.taken == i.From && i.keepsOneLine() && i.From != i.To,
-		"an old line is applied again":          i.From == i.To && after.has(i.To) && after.newest() != i.To,
+		"another schedule drops a move":         dropped && len(i.to) == 1,
+		"an old line is applied again":          i.From == i.To && after.isEarlier(i.To),
 	})
 }
 
@@ -76,5 +79,22 @@ func (m moves) observeRefusal(r, twin *run, how string) {
 		"twins share a week":                     own.period == oneWeek,
 		"twins share a month":                    own.period == oneMonth,
 		"twins are half a day apart":             own.period == oneDay && (r.tick().at-twin.tick().at).Abs() == day/2,
+	})
+}
+
+// observePrevented counts that checkOneFile would have failed if r had started after earlier.
+func (w *world) observePrevented(r, earlier *run) {
+	arrival := w.arrivalOf(r)
+	before := w.installs[:slices.Index(w.installs, arrival)]
+	wasUsed := slices.ContainsFunc(before, func(i *install) bool { return i.To == r.Schedule })
+	wasLeft := slices.ContainsFunc(before, func(i *install) bool { return i.From == r.Schedule && i.To != i.From && i.To != "" })
+	isNewHost := !slices.ContainsFunc(before, func(i *install) bool { return i.host == r.host })
+
+	w.reachAll(map[string]bool{
+		"one file: a second start is prevented":               true,
+		"one file: the two lines have different descriptions": r.About != earlier.About,
+		"one file: a new host brings the new time":            isNewHost && !wasUsed && len(before) > 0,
+		"one file: a new host has an old file":                isNewHost && wasLeft,
+		"one file: a line returns with a new time":            !isNewHost && arrival.From == "" && !wasUsed,
 	})
 }

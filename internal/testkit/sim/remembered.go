@@ -13,19 +13,13 @@ import (
 // mostRemembered is how many schedules a key remembers, according to the manual.
 const mostRemembered = 4
 
-// remembered is what a key remembers of its moves.
-type remembered struct {
-	schedules []string // oldest first
-
-	taken   string   // a schedule that a second job may have taken, from which no move is recorded
-	takenBy *install // nil if there is no such schedule
-	expiry  span     // a run of a later tick frees that schedule
-}
+// remembered lists the schedules that a key remembers, oldest first.
+type remembered []string
 
 // transition is a possible result of an Install.
 type transition struct {
 	remembered
-	moved bool // a move is recorded
+	from string // the schedule from which a move is recorded, or ""
 }
 
 // era is the time between two Installs, including both.
@@ -48,10 +42,13 @@ const (
 	otherFrequency kinship = "a tick of another frequency"
 	otherPeriod    kinship = "a tick of another period"
 	notNearest     kinship = "a tick that is not the nearest"
+	otherDate      kinship = "a yearly tick of another date"
+	otherCount     kinship = "a tick of a schedule with more or fewer dates"
 )
 
 func kinshipOf(a, b scheduledTick) kinship {
 	ofA, ofB := calendarOf(a.schedule), calendarOf(b.schedule)
+	later := max(a.at, b.at)
 
 	switch p := ofA.period; {
 	case p == noPeriod || p != ofB.period:
@@ -60,6 +57,10 @@ func kinshipOf(a, b scheduledTick) kinship {
 		return otherPeriod
 	case ofA.hasNearer(b.at, a.at) || ofB.hasNearer(a.at, b.at):
 		return notNearest
+	case p == oneYear && oneDay.of(ofA.local(a.at)) != oneDay.of(ofB.local(b.at)):
+		return otherDate
+	case ofA.countInMonth(later) != ofB.countInMonth(later) && ofA.sharesTick(ofB):
+		return otherCount
 	}
 	return twins
 }
@@ -68,19 +69,19 @@ func (m remembered) hasBoth(a, b string) bool {
 	return a != b && m.has(a) && m.has(b)
 }
 
-func (m remembered) has(schedule string) bool { return slices.Contains(m.schedules, schedule) }
+func (m remembered) has(schedule string) bool { return slices.Contains(m, schedule) }
 
 // newest returns "" if the key remembers no schedule.
 func (m remembered) newest() string {
-	if len(m.schedules) == 0 {
+	if len(m) == 0 {
 		return ""
 	}
-	return m.schedules[len(m.schedules)-1]
+	return m[len(m)-1]
 }
 
-func (m remembered) equal(o remembered) bool {
-	return slices.Equal(m.schedules, o.schedules) && m.takenBy == o.takenBy && m.taken == o.taken
-}
+func (m remembered) isEarlier(schedule string) bool { return m.has(schedule) && schedule != m.newest() }
+
+func (m remembered) equal(o remembered) bool { return slices.Equal(m, o) }
 
 // joins reports whether a and b are twins.
 func (m remembered) joins(a, b scheduledTick) bool {
@@ -90,132 +91,103 @@ func (m remembered) joins(a, b scheduledTick) bool {
 // hasTwinAt reports whether any remembered schedule has a twin of a at the given time. Schedules
 // that share a tick share its run id, so it does not matter which line has started the twin.
 func (m remembered) hasTwinAt(a scheduledTick, at time.Duration) bool {
-	return slices.ContainsFunc(m.schedules, func(schedule string) bool {
+	return slices.ContainsFunc(m, func(schedule string) bool {
 		return m.joins(a, scheduledTick{schedule, at}) && calendarOf(schedule).has(at)
 	})
 }
 
 // transitions returns the possible results of i, if the key remembered m until then.
 func (w *world) transitions(m remembered, i *install) (all []transition) {
-	if len(i.to) == 0 {
-		return []transition{{m, false}}
-	}
-
-	moves := w.recordsMove(m, i)
-	if moves.maybe {
-		all = append(all, transition{m.afterMove(i), true})
-	}
-	if moves.surely {
-		return all
-	}
-
-	next := m
-	if isOtherJob := i.To != m.newest() && !slices.Contains(i.from, i.To); isOtherJob || i.NewCommand || len(i.to) > 1 {
-		next.schedules = nil
-	}
-
-	// The line may be a copy that gets its own command now, and its own time next.
-	if i.NewCommand && i.From == i.To && i.Attempts > 0 {
-		wasTaken := m.taken == i.To && !w.hasRun(i.To, m.expiry, i).surely
-		if wasTaken || !w.hasRun(i.To, span{}, i).surely { // without a run, the key may not exist
-			all = append(all, transition{next, false})
+	for _, from := range w.origins(m, i) {
+		hasRun := w.hasRun(i.To, i)
+		if m.hasBoth(from, i.To) {
+			hasRun = answer{}
 		}
-		next.taken, next.takenBy, next.expiry = i.To, i, i.effect()
-		return append(all, transition{next, false})
-	}
 
-	taken, orNone := w.takenBy(m, i)
-	if orNone {
-		all = append(all, transition{next, false})
-	}
-	for _, schedule := range taken {
-		ticks, effect := calendarOf(schedule), i.effect()
-		next.taken, next.takenBy, next.expiry = schedule, i, span{ticks.next(effect.from - w.blur()), ticks.next(effect.to + w.blur())}
-		all = append(all, transition{next, false})
+		if from != "" && !hasRun.surely {
+			all = append(all, transition{m.afterMove(from, i.To), from})
+		}
+		if from == "" || hasRun.maybe {
+			all = append(all, transition{m.withoutMove(i), ""})
+		}
 	}
 	return all
 }
 
-// takenBy returns the schedules of which i, which records no move, may give one to a second job.
-// orNone is false if it certainly gives one.
-func (w *world) takenBy(m remembered, i *install) (schedules []string, orNone bool) {
-	switch n := slices.Index(m.schedules, i.From); {
-	case len(i.from) == 1 && len(i.to) > 1: // the added line may have the time at which the job has run so far
-		hasRun := w.hasRun(i.From, span{}, i)
-		if n <= 0 || hasRun.maybe {
-			schedules = append(schedules, i.From)
-		}
-		if n > 0 && !hasRun.surely {
-			schedules = append(schedules, m.schedules[n-1])
-		}
-		return schedules, false
+// origins returns the schedules from which i may move the job, with "" for none.
+func (w *world) origins(m remembered, i *install) (schedules []string) {
+	switch {
+	case !i.mayMove():
+		return []string{""}
+	case i.From != "":
+		return i.from
+	case i.Attempts == 0, i.About == "", m.has(i.To):
+		return []string{""}
+	}
 
-	case m.has(i.to[0]) && i.to[0] != m.newest() && !slices.ContainsFunc(i.from, m.has):
-		return i.to[:1], false
-
-	case len(i.from) == 1 && i.From != i.To:
-		if alternated := w.haveAlternated(i.From, i.To, i); alternated.maybe {
-			return i.to, !alternated.surely
+	last, orNone := w.lastFinished(i)
+	for _, r := range last {
+		if r.About == i.About && r.Schedule != i.To {
+			schedules = append(schedules, r.Schedule)
+		} else {
+			orNone = true
 		}
 	}
-	return nil, true
+	if orNone {
+		schedules = append(schedules, "")
+	}
+	return schedules
 }
 
-func (m remembered) afterMove(i *install) remembered {
-	var kept []string
-	if m.has(i.From) {
-		kept = slices.DeleteFunc(slices.Clone(m.schedules), func(s string) bool { return s == i.From || s == i.To })
+// lastFinished returns the runs that may have been the key's last finished run during i. orNone is
+// false if some run had certainly finished.
+func (w *world) lastFinished(i *install) (runs []*run, orNone bool) {
+	var latestEnd time.Duration
+	for _, r := range w.runs {
+		if r.started() && r.releasedAt < i.life.from && !r.faulted() {
+			latestEnd = max(latestEnd, r.job.ran.to)
+		}
 	}
 
-	kept = append(kept, i.From, i.To)
-	m.schedules = kept[max(0, len(kept)-mostRemembered):]
+	for _, r := range w.runs {
+		if r.mayHaveUsedAttempt(i.effect().to) && w.holding(r).to+w.tolerance() >= latestEnd {
+			runs = append(runs, r)
+		}
+	}
+	return runs, latestEnd == 0
+}
+
+func (m remembered) afterMove(from, to string) remembered {
+	var kept remembered
+	if m.has(from) {
+		kept = slices.DeleteFunc(slices.Clone(m), func(s string) bool { return s == from || s == to })
+	}
+
+	kept = append(kept, from, to)
+	return kept[max(0, len(kept)-mostRemembered):]
+}
+
+// withoutMove returns what the key remembers after i, if i records no move.
+func (m remembered) withoutMove(i *install) remembered {
+	changesLine := len(i.from) > 0 && len(i.to) == 1 && !slices.Contains(i.from, i.To)
+	if len(i.to) > 1 || (changesLine && i.To != m.newest()) {
+		return nil
+	}
 	return m
 }
 
 // answer is the answer to a question that a fault or a race can leave open.
 type answer struct{ surely, maybe bool }
 
-func (w *world) recordsMove(m remembered, i *install) answer {
-	if !i.keepsOneLine() || i.From == i.To || i.NewCommand {
-		return answer{}
-	}
-
-	var hasRun answer
-	if !m.hasBoth(i.From, i.To) {
-		if m.has(i.To) && i.To != m.newest() { // the moved job has left that time to another
-			return answer{}
-		}
-		hasRun = w.hasRun(i.To, span{}, i)
-	}
-
-	isFree := answer{true, true}
-	if m.taken == i.From {
-		isFree = w.hasRun(i.From, m.expiry, i)
-	}
-	return answer{surely: isFree.surely && !hasRun.maybe, maybe: isFree.maybe && !hasRun.surely}
-}
-
-// hasRun answers whether a tick of schedule that is later than since had run when i took effect.
-func (w *world) hasRun(schedule string, since span, i *install) (a answer) {
+// hasRun answers whether schedule had run when i took effect.
+func (w *world) hasRun(schedule string, i *install) (a answer) {
 	for _, r := range w.runs {
 		if r.Schedule == schedule {
-			a.surely = a.surely || (r.started() && r.tick().at > since.to+w.blur() && r.grantedAt < i.life.from)
-			a.maybe = a.maybe || (r.mayHaveUsedAttempt(i.effect().to) && r.life.to >= since.from-w.blur())
+			a.surely = a.surely || (r.started() && r.grantedAt < i.life.from)
+			a.maybe = a.maybe || r.mayHaveUsedAttempt(i.effect().to)
 		}
 	}
 	return a
-}
-
-// haveAlternated answers whether the runs of two schedules had alternated when i took effect. The
-// manual does not say how often, so the answer is certain only after two runs of each in turn.
-func (w *world) haveAlternated(a, b string, i *install) answer {
-	var turns []string
-	for _, r := range w.runs {
-		if (r.Schedule == a || r.Schedule == b) && r.started() && r.namedByClock && r.grantedAt < i.life.from {
-			turns = append(turns, r.Schedule)
-		}
-	}
-	return answer{surely: len(slices.Compact(turns)) >= 4, maybe: w.hasRun(a, span{}, i).maybe && w.hasRun(b, span{}, i).maybe}
 }
 
 // eras returns one era before the first Install, and one after each. Installs must not overlap.

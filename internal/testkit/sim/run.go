@@ -102,7 +102,7 @@ func (w *world) startTurn(spec Run, t turn) *run {
 // spec returns the options that the command line would produce.
 func (r *run) spec() product.Spec {
 	s := product.Spec{
-		Key: r.Key, With: r.additionalKeys(), Slots: r.Slots,
+		Key: r.Key, About: r.About, With: r.additionalKeys(), Slots: r.Slots,
 		Owner: fmt.Sprintf("%016x%016x", uint64(now()), r.random.Uint64()), Holder: r.name, Host: r.host, PID: len(r.w.processes),
 		TTL: r.TTL, Grace: r.Grace, HoldAtLeast: r.Hold, LockDelay: r.Delay,
 		RunID: r.RunID, Schedule: r.Schedule, Attempts: r.Attempts, PauseAfter: r.PauseAfter, Rerun: r.Rerun, Replace: r.Replace,

@@ -9,57 +9,80 @@ const (
 	dailyAt6  = "0 6 * * *"
 	dailyAt9  = "0 9 * * *"
 	dailyAt14 = "0 14 * * *"
+	dailyAt23 = "0 23 * * *"
+
+	twiceMonthly = "0 3 1,15 * *"
 )
 
-// payment returns the run that cron starts on host for schedule, n days after the epoch.
-func payment(n time.Duration, host, schedule, work string) Run {
-	return Run{At: calendarOf(schedule).next(n*day) + s, Host: host, Schedule: schedule, Attempts: 1, Work: work}
+// payment returns the first run that cron starts on host for schedule, from n days after the epoch.
+func payment(n time.Duration, host, schedule, about string) Run {
+	return Run{At: calendarOf(schedule).next(n*day) + s, Host: host, Schedule: schedule, Attempts: 1, About: about}
 }
 
-func move(at time.Duration, host, from, to string) Install {
-	return Install{At: at, Host: host, From: from, To: to, Attempts: 1}
+func apply(at time.Duration, host, from, to, about string) Install {
+	return Install{At: at, Host: host, From: from, To: to, Attempts: 1, About: about}
 }
 
-// moveScenarios are orders of hosts that few seeds reach.
+// oneFile returns a plan in which the hosts a and b begin with the same line, and then take steps.
+func oneFile(schedule string, steps ...Step) Plan {
+	first := []Step{apply(time.Minute, "a", "", schedule, "pay"), apply(5*time.Minute, "b", "", schedule, "pay")}
+	return Plan{Moves: true, OneFile: true, Steps: append(first, steps...)}
+}
+
 var moveScenarios = []scenario{
-	{"a new host adds a second job at the old time between two hosts' moves", "succeeded succeeded succeeded",
+	{"a job gets a new command, and moves before its next run", "succeeded succeeded done",
+		oneFile(dailyAt6,
+			payment(1, "a", dailyAt6, "pay"),
+			apply(day+20*time.Hour, "a", dailyAt6, dailyAt6, "pay v2"),
+			apply(day+21*time.Hour, "a", dailyAt6, dailyAt3, "pay v2"),
+			payment(2, "a", dailyAt3, "pay v2"),
+			payment(2, "b", dailyAt6, "pay"),
+		)},
+
+	{"a move survives a release that a host misses", "succeeded succeeded done",
+		oneFile(dailyAt6,
+			apply(20*time.Hour, "a", dailyAt6, dailyAt3, "pay"),
+			payment(1, "a", dailyAt3, "pay"),
+			apply(day+20*time.Hour, "a", dailyAt3, dailyAt3, "pay v2"),
+			payment(2, "a", dailyAt3, "pay v2"),
+			payment(2, "b", dailyAt6, "pay"),
+		)},
+
+	{"a new line without --attempts is no move", "succeeded succeeded succeeded",
 		Plan{Moves: true, Steps: []Step{
-			payment(1, "a", dailyAt6, ""),
-			move(day+20*time.Hour, "a", dailyAt6, dailyAt3),
-			move(day+21*time.Hour, "c", "", dailyAt6),
-			move(day+22*time.Hour, "b", dailyAt6, dailyAt3),
-			payment(2, "b", dailyAt3, ""),
-			payment(2, "c", dailyAt6, "second"),
+			payment(1, "a", dailyAt6, "pay"),
+			Install{At: day + 20*time.Hour, Host: "c", To: dailyAt3, About: "pay"},
+			Run{At: 2*day + 3*time.Hour, Host: "c", Schedule: dailyAt3, About: "pay"},
+			payment(2, "a", dailyAt6, "pay"),
 		}}},
 
-	{"a copy gets its own command, and then its own time", "succeeded succeeded succeeded",
+	{"a one-off line runs again on its new date", "succeeded succeeded",
 		Plan{Moves: true, Steps: []Step{
-			payment(1, "a", dailyAt6, ""),
-			Install{At: day + 20*time.Hour, Host: "b", From: dailyAt6, To: dailyAt6, Attempts: 1, NewCommand: true},
-			move(day+21*time.Hour, "b", dailyAt6, dailyAt9),
-			payment(2, "a", dailyAt6, ""),
-			payment(2, "b", dailyAt9, "second"),
+			payment(1, "a", "0 9 2 3 *", "pay"),
+			apply(70*day, "a", "0 9 2 3 *", "0 9 6 4 *", "pay"),
+			payment(70, "a", "0 9 6 4 *", "pay"),
 		}}},
 
-	{"a region takes a time that another has left before its first run", "succeeded succeeded succeeded",
+	{"a yearly job that changes only its hour runs once", "succeeded done",
+		oneFile("0 9 2 3 *",
+			payment(1, "a", "0 9 2 3 *", "pay"),
+			apply(61*day+10*time.Hour, "a", "0 9 2 3 *", "0 14 2 3 *", "pay"),
+			payment(1, "a", "0 14 2 3 *", "pay"),
+		)},
+
+	{"a job that gains a date runs at its next tick", "succeeded succeeded",
 		Plan{Moves: true, Steps: []Step{
-			payment(1, "c", dailyAt14, "regional"),
-			move(day+20*time.Hour, "a", dailyAt6, dailyAt3),
-			move(day+21*time.Hour, "c", dailyAt14, dailyAt6),
-			move(day+22*time.Hour, "b", dailyAt6, dailyAt3),
-			payment(2, "b", dailyAt3, ""),
-			payment(2, "c", dailyAt6, "regional"),
+			payment(40, "a", twiceMonthly, "pay"), // on a Tuesday
+			apply(46*day, "a", twiceMonthly, "0 3 1,10,20 * *", "pay"),
+			payment(46, "a", "0 3 1,10,20 * *", "pay"), // on Sunday
 		}}},
 
-	{"the second job's time runs before the last host leaves it", "succeeded succeeded succeeded",
-		Plan{Moves: true, Steps: []Step{
-			payment(1, "a", dailyAt6, ""),
-			move(2*day+4*time.Hour, "a", dailyAt6, dailyAt3+lineSeparator+dailyAt6),
-			payment(2, "a", dailyAt6, "second"),
-			move(2*day+7*time.Hour, "b", dailyAt6, dailyAt3),
-			payment(3, "b", dailyAt3, ""),
-			payment(3, "a", dailyAt6, "second"),
-		}}},
+	{"a job that moves one of its two dates runs once", "succeeded done",
+		oneFile(twiceMonthly,
+			payment(40, "a", twiceMonthly, "pay"),
+			apply(46*day, "a", twiceMonthly, "0 3 1,16 * *", "pay"),
+			payment(46, "a", "0 3 1,16 * *", "pay"),
+		)},
 
 	{"--apply does not skip the twin of a failure, although a backfill has succeeded since", "failed succeeded succeeded",
 		Plan{Moves: true, Steps: []Step{
@@ -67,21 +90,5 @@ var moveScenarios = []scenario{
 			Run{At: 2*day + 7*time.Hour, Schedule: dailyAt6, Attempts: 2, RunID: nameOf(day + 6*time.Hour)},
 			Install{At: 2*day + 8*time.Hour, From: dailyAt6, To: dailyAt9, Attempts: 2},
 			Run{At: 2*day + 9*time.Hour, Schedule: dailyAt9, Attempts: 2},
-		}}},
-
-	{"a region moves again once the time that it has taken has run twice", "succeeded succeeded done",
-		Plan{Moves: true, Steps: []Step{
-			payment(1, "a", dailyAt6, ""),
-			payment(1, "c", dailyAt14, "regional"),
-			payment(2, "a", dailyAt6, ""),
-			payment(2, "c", dailyAt14, "regional"),
-			move(2*day+20*time.Hour, "c", dailyAt14, dailyAt6),
-			move(2*day+21*time.Hour, "a", dailyAt6, dailyAt3),
-			payment(3, "a", dailyAt3, ""),
-			payment(3, "c", dailyAt6, "regional"),
-			payment(4, "a", dailyAt3, ""),
-			payment(4, "c", dailyAt6, "regional"),
-			move(4*day+7*time.Hour, "c", dailyAt6, dailyAt9),
-			payment(4, "c", dailyAt9, "regional"),
 		}}},
 }

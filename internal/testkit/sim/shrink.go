@@ -41,7 +41,8 @@ func simplifications(plan Plan) (all []Plan) {
 		change(&p)
 
 		lacksTicks := p.Moves && slices.ContainsFunc(p.Steps, isUnscheduledRun)
-		if !lacksTicks && !slices.ContainsFunc(p.Steps, hasDuplicateKey) {
+		lacksLimit := p.OneFile && slices.ContainsFunc(p.Steps, isUnlimitedInstall)
+		if !lacksTicks && !lacksLimit && !slices.ContainsFunc(p.Steps, hasDuplicateKey) {
 			all = append(all, p)
 		}
 	}
@@ -80,6 +81,11 @@ func hasDuplicateKey(step Step) bool {
 func isUnscheduledRun(step Step) bool {
 	r, isRun := step.(Run)
 	return isRun && r.Schedule == ""
+}
+
+func isUnlimitedInstall(step Step) bool {
+	i, isInstall := step.(Install)
+	return isInstall && i.Attempts == 0
 }
 
 // withOneZero returns copies of the struct v, each with one more field set to zero. It never zeroes

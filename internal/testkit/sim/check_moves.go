@@ -153,8 +153,10 @@ func (m moves) checkDone(r *run) {
 
 	if !slices.ContainsFunc(causes, r.sameRun) {
 		m.observeRefusal(r, causes[0], "has succeeded")
-		if !r.faulted() && !m.isDone(r) {
-			m.violate(MovedOnce, "%s does not mark its own tick as done", r.name)
+		for index := range m.plan.Stores {
+			if !r.faulted() && !m.isDoneIn(index, r) {
+				m.violate(MovedOnce, "%s does not mark its own tick as done in store %d", r.name, index)
+			}
 		}
 	}
 }

@@ -97,12 +97,12 @@ func (g *mover) hosts() {
 
 	source := g.source([]cronLine{line}, pick(g.Rand, 1, 2, 2, 3, 3, 4, 6))
 	g.crontabHost("a", source, 0)
-	g.crontabHost("b", source, pick(g.Rand, 0, 60, 100, 100))
+	g.crontabHost("b", source, pick(g.Rand, 0, 60, 100, 100, 100))
 
 	switch n := g.IntN(6); {
-	case n == 0:
+	case n < 2:
 		g.crontabHost("c", source, 50)
-	case n < 3 && !g.plan.OneFile: // another region's crontab has the same key
+	case n < 4 && !g.plan.OneFile: // another region's crontab has the same key
 		line.timing = g.unused(g.first)
 		g.crontabHost("c", g.source([]cronLine{line}, 1+g.IntN(2)), 0)
 	}
@@ -204,7 +204,7 @@ func (g *mover) edit(editions []edition) []cronLine {
 		return slices.Delete(lines, n%2, n%2+1)
 	case n < 5 && !wasCommentedOut:
 		return nil
-	case n == 5, n == 6:
+	case n == 5, n == 6 && !wasCommentedOut:
 		lines[0].about = newAbout
 	case n == 7:
 		lines[0].timing = pick(g.Rand, g.used...)

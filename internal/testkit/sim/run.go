@@ -183,10 +183,13 @@ func (r *run) granting(after *run) span {
 func (r *run) acquiring() span { return span{r.life.from, min(r.grantedAt, r.refusedAt, r.life.to)} }
 
 // isDone probes whether r's run id is done, which is much cheaper than simulating another run.
-func (w *world) isDone(r *run) (done bool) {
+func (w *world) isDone(r *run) bool { return w.isDoneIn(0, r) }
+
+// isDoneIn is like isDone, for the plan's store at index.
+func (w *world) isDoneIn(index int, r *run) (done bool) {
 	p := newProcess(w, "probe", r.host, Mishap{})
 	p.launch(func(set *storeset.Set) {
-		store, _ := set.Main().Open()
+		store, _ := set.Members[index].Open()
 		err := holder.Probe(p.ctx, store, backends.Request{Key: r.Key, RunID: r.RunID, Slots: 1}, holder.Options{})
 		p.sync(func() { done = errors.As(err, new(*backends.DoneError)) })
 	})

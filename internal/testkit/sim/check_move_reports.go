@@ -62,16 +62,20 @@ func (m moves) checkLeftBehind(c *command) {
 	for _, named := range c.entry.LeftBehind {
 		tick := named.At.Sub(epoch)
 		isEarlier := func(known remembered) bool { return known.isEarlier(named.Schedule) }
+		starts := slices.DeleteFunc(slices.Clone(m.runs), func(r *run) bool {
+			return r.Schedule != named.Schedule || (r.RunID != "" && r.tick().at != tick)
+		})
 		isNamed := func(r *run) bool {
-			refusedBefore := func(o *run) bool {
-				return o.sameRun(r) && o.outcome == backends.Done && o.closedTickBefore(r.life.from)
-			}
-			isFirst := r.mayHaveUsedAttempt(c.life.to) || !slices.ContainsFunc(m.runs, refusedBefore)
-			return r.name == named.Holder && r.Schedule == named.Schedule && (r.RunID == "" || r.tick().at == tick) && isFirst
+			refusedBefore := func(o *run) bool { return o.outcome == backends.Done && o.closedTickBefore(r.life.from) }
+			return r.name == named.Holder && (r.mayHaveUsedAttempt(c.life.to) || !slices.ContainsFunc(starts, refusedBefore))
 		}
 
-		if !slices.ContainsFunc(possible, isEarlier) || !slices.ContainsFunc(m.runs, isNamed) {
-			m.violate(ReportsMove, "%s wrongly names %q as left behind on %q at %s", c.name, named.Holder, named.Schedule, nameOf(tick))
+		switch {
+		case !slices.ContainsFunc(possible, isEarlier) || len(starts) == 0:
+			m.violate(ReportsMove, "%s wrongly reports a host as left behind on %q at %s", c.name, named.Schedule, nameOf(tick))
+		case !slices.ContainsFunc(starts, isNamed):
+			isArchived := named.Holder == "" && slices.ContainsFunc(starts, func(r *run) bool { return m.mayBeArchived(r, c) })
+			m.violateUnless([]exemption{exemptIf(isArchived, latestRecords)}, ReportsMove, "%s wrongly names %q as left behind", c.name, named.Holder)
 		}
 	}
 
@@ -87,6 +91,18 @@ func (m moves) checkLeftBehind(c *command) {
 			m.violate(ReportsMove, "%s does not name %s, which is left behind on %q", c.name, r.name, r.Schedule)
 		}
 	}
+}
+
+// mayBeArchived reports whether r has a record, and five later ones may have displaced it from the
+// key's latest records before c.
+func (m moves) mayBeArchived(r *run, c *command) bool {
+	later := 0
+	for _, o := range m.runs {
+		if o != r && o.mayHaveUsedAttempt(c.life.to) && m.holding(o).to > r.life.from {
+			later++
+		}
+	}
+	return r.mayHaveUsedAttempt(c.life.to) && later >= 5
 }
 
 // closedTickBefore reports whether r had run its job, or had been refused as done, before t.

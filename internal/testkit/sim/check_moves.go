@@ -153,10 +153,18 @@ func (m moves) checkDone(r *run) {
 
 	if !slices.ContainsFunc(causes, r.sameRun) {
 		m.observeRefusal(r, causes[0], "has succeeded")
-		for index := range m.plan.Stores {
-			if !r.faulted() && !m.isDoneIn(index, r) {
-				m.violate(MovedOnce, "%s does not mark its own tick as done in store %d", r.name, index)
-			}
+		m.checkMark(r)
+	}
+}
+
+// checkMark checks that r, whose twin has succeeded, left its tick done. Only the first run that is
+// refused must mark every store, because a later run may just see the mark in the main store.
+func (m moves) checkMark(r *run) {
+	isFirst := !slices.ContainsFunc(m.runs, func(o *run) bool { return o != r && o.sameRun(r) && o.life.from <= r.life.to })
+
+	for index := range m.plan.Stores {
+		if (index == 0 || isFirst) && !r.faulted() && !m.isDoneIn(index, r) {
+			m.violate(MovedOnce, "%s does not mark its own tick as done in store %d", r.name, index)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func (g *mover) crontabHost(host string, source []edition, misses int) {
 			times = append(times, max(e.at, down.to)+g.upTo(2*g.period))
 		}
 	}
-	if g.IntN(3) == 0 {
+	if g.either() {
 		times = append(times, g.from+g.upTo(g.busy))
 	}
 	slices.Sort(times)
@@ -50,7 +50,7 @@ func (g *mover) crontabHost(host string, source []edition, misses int) {
 		g.cron(host, has, span{since, at}, down)
 
 		written := slices.DeleteFunc(slices.Clone(source), func(e edition) bool { return e.at >= at })
-		e, isOutdated := written[len(written)-1], misses > 0 && g.IntN(3) == 0
+		e, isOutdated := written[len(written)-1], misses > 0 && g.either()
 		switch {
 		case g.IntN(100) < replacements:
 			host, has = host+"'", nil

@@ -84,17 +84,21 @@ func (m moves) observeRefusal(r, twin *run, how string) {
 
 // observePrevented counts that checkOneFile would have failed if r had started after earlier.
 func (w *world) observePrevented(r, earlier *run) {
-	arrival := w.arrivalOf(r)
-	before := w.installs[:slices.Index(w.installs, arrival)]
-	wasUsed := slices.ContainsFunc(before, func(i *install) bool { return i.To == r.Schedule })
-	wasLeft := slices.ContainsFunc(before, func(i *install) bool { return i.From == r.Schedule && i.To != i.From && i.To != "" })
-	isNewHost := !slices.ContainsFunc(before, func(i *install) bool { return i.host == r.host })
-
 	w.reachAll(map[string]bool{
 		"one file: a second start is prevented":               true,
 		"one file: the two lines have different descriptions": r.About != earlier.About,
-		"one file: a new host brings the new time":            isNewHost && !wasUsed && len(before) > 0,
-		"one file: a new host has an old file":                isNewHost && wasLeft,
-		"one file: a line returns with a new time":            !isNewHost && arrival.From == "" && !wasUsed,
 	})
+
+	for _, arrival := range []*install{w.arrivalOf(r), w.arrivalOf(earlier)} {
+		before := w.installs[:slices.Index(w.installs, arrival)]
+		wasUsed := slices.ContainsFunc(before, func(i *install) bool { return i.To == arrival.To })
+		wasLeft := slices.ContainsFunc(before, func(i *install) bool { return i.From == arrival.To && i.mayMove() })
+		isNewHost := !slices.ContainsFunc(before, func(i *install) bool { return i.host == arrival.host })
+
+		w.reachAll(map[string]bool{
+			"one file: a new host brings the new time": isNewHost && !wasUsed && len(before) > 0,
+			"one file: a new host has an old file":     isNewHost && wasLeft,
+			"one file: a line returns with a new time": !isNewHost && arrival.From == "" && !wasUsed,
+		})
+	}
 }

@@ -56,6 +56,37 @@ var moveScenarios = []scenario{
 			payment(2, "a", dailyAt6, "pay"),
 		}}},
 
+	{"a new line without a description is no move", "succeeded succeeded",
+		Plan{Moves: true, Steps: []Step{
+			payment(1, "a", dailyAt6, ""),
+			apply(day+7*time.Hour, "c", "", dailyAt9, ""),
+			payment(1, "c", dailyAt9, ""),
+		}}},
+
+	{"a second line drops a move", "succeeded succeeded",
+		Plan{Moves: true, Steps: []Step{
+			apply(20*time.Hour, "a", dailyAt6, dailyAt3, "pay"),
+			apply(21*time.Hour, "a", dailyAt3, dailyAt3+lineSeparator+dailyAt6, "pay"),
+			payment(1, "a", dailyAt3, "pay"),
+			payment(1, "a", dailyAt6, "audit"),
+		}}},
+
+	{"a forced rollback drops a move", "succeeded succeeded",
+		Plan{Moves: true, Steps: []Step{
+			apply(20*time.Hour, "a", dailyAt6, dailyAt3, "pay"),
+			payment(1, "a", dailyAt3, "pay"),
+			Install{At: day + 4*time.Hour, From: dailyAt3, To: dailyAt6, Attempts: 1, Force: true},
+			payment(1, "a", dailyAt6, "pay"),
+		}}},
+
+	{"a move survives a host that is forced to the new time", "succeeded done",
+		Plan{Moves: true, Steps: []Step{
+			apply(20*time.Hour, "a", dailyAt6, dailyAt3, "pay"),
+			Install{At: 21 * time.Hour, Host: "b", From: dailyAt6, To: dailyAt3, Attempts: 1, Force: true},
+			payment(1, "a", dailyAt3, "pay"),
+			payment(1, "c", dailyAt6, "pay"),
+		}}},
+
 	{"a one-off line runs again on its new date", "succeeded succeeded",
 		Plan{Moves: true, Steps: []Step{
 			payment(1, "a", "0 9 2 3 *", "pay"),

@@ -1,12 +1,10 @@
 package sim
 
-import (
-	"slices"
-)
+import "slices"
 
 // This file checks that a move starts no period twice if all hosts share one crontab. It reads only
-// the plan and the jobs' starts, and must not use remembered.go: if a rule is too narrow in both the
-// product and that model, only this check fails.
+// the plan and the jobs' starts, and must not use remembered.go: if a rule is too narrow in both
+// the product and that model, only this check fails.
 
 // checkOneFile requires that the line has --attempts, no Install is forced, and no request fails.
 func (w *world) checkOneFile() {
@@ -26,8 +24,8 @@ func (w *world) checkOneFile() {
 	}
 }
 
-// wouldRepeat reports whether r's job must not start because of earlier, which has started a tick of
-// the same period on another schedule.
+// wouldRepeat reports whether r's job must not start because of earlier, which has started a tick
+// of the same period on another schedule.
 func (w *world) wouldRepeat(r, earlier *run) bool {
 	precedes := earlier.job.ran.from < min(r.job.ran.from, r.life.to)
 	if !precedes || r.RunID == "" || r.Schedule == earlier.Schedule || w.arrivalOf(r) == nil || w.arrivalOf(earlier) == nil {
@@ -42,8 +40,8 @@ func (w *world) wouldRepeat(r, earlier *run) bool {
 	return samePeriod && r.obeysTwins() && (succeeds || r.Attempts == 1)
 }
 
-// arrivalOf returns the Install that last gave r's host the schedule of r. It returns nil if there is
-// none, as in a plan that Shrink has reduced too far.
+// arrivalOf returns the Install that last gave r's host the schedule of r. It returns nil if there
+// is none, as in a plan that Shrink has reduced too far.
 func (w *world) arrivalOf(r *run) *install {
 	for _, i := range slices.Backward(w.installs) {
 		if i.host == r.host && i.At < r.At && i.To == r.Schedule && i.From != i.To {

@@ -158,12 +158,16 @@ func (m moves) checkDone(r *run) {
 }
 
 // checkMark checks that r, whose twin has succeeded, left its tick done. Only the first run that is
-// refused must mark every store, because a later run may just see the mark in the main store.
+// refused must mark every store, because a later run may just see an existing mark. After a fault,
+// that mark need not be in the main store.
 func (m moves) checkMark(r *run) {
-	isFirst := !slices.ContainsFunc(m.runs, func(o *run) bool { return o != r && o.sameRun(r) && o.life.from <= r.life.to })
+	earlier := slices.DeleteFunc(slices.Clone(m.runs), func(o *run) bool { return o == r || !o.sameRun(r) || o.life.from > r.life.to })
+	if r.faulted() || (len(m.plan.Stores) > 1 && slices.ContainsFunc(earlier, (*run).faulted)) {
+		return
+	}
 
 	for index := range m.plan.Stores {
-		if (index == 0 || isFirst) && !r.faulted() && !m.isDoneIn(index, r) {
+		if (index == 0 || len(earlier) == 0) && !m.isDoneIn(index, r) {
 			m.violate(MovedOnce, "%s does not mark its own tick as done in store %d", r.name, index)
 		}
 	}

@@ -30,6 +30,7 @@ type Entry struct {
 
 	Remembered Remembered
 	LeftBehind []LeftBehind
+	DoneTwins  []Twin // the recent ticks whose twins need not run, in any order and without holders
 
 	// RefusedTick is the last tick of the job's own schedule that was refused because its twin had
 	// succeeded, or nil. It has no Outcome, and its StartedAt is the time of the refusal.

@@ -70,8 +70,8 @@ type Move struct {
 	From   ZonedSchedule
 	Holder string // of the run that had From, if a new line moves the job
 
-	// Skipped is the new schedule's next tick, if its twin and the key's last run have succeeded.
-	// Otherwise it is zero.
+	// Skipped is the new schedule's next tick, if its twin and the key's last run have succeeded,
+	// and the store keeps that twin until then. Otherwise it is zero.
 	Skipped time.Time
 }
 

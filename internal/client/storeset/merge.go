@@ -91,7 +91,8 @@ func (g *merger) merge(e *core.Entry) *core.Entry {
 		e.Pauses = slices.Concat(e.Pauses, c.entry.Pauses)
 		e.States = mergeStates(e.States, c.Member, c.entry.States)
 		if e.Remembered.Schedules == nil && c.Is(Backend) {
-			e.Remembered, e.LeftBehind, e.RefusedTick = c.entry.Remembered, c.entry.LeftBehind, c.entry.RefusedTick
+			e.Remembered, e.LeftBehind = c.entry.Remembered, c.entry.LeftBehind
+			e.DoneTwins, e.RefusedTick = c.entry.DoneTwins, c.entry.RefusedTick
 		}
 
 		if err := g.fillGaps(e, c.Member); err != nil {

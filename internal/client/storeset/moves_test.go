@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
+	"github.com/lockrun/lockrun/lease"
 )
 
 const at3, at6, at9, at14, at16 = "0 3 * * *", "0 6 * * *", "0 9 * * *", "0 14 * * *", "0 16 * * *"
@@ -321,6 +322,21 @@ func TestSkipASecondStart(t *testing.T) {
 	t.Run("but a correction to both times runs it", func(t *testing.T) {
 		c := newCrontabs(t, 1).apply("a", at9).until("1 12:00").apply("a", at16).apply("a", "0 9,16 * * *")
 		c.wantNext("1 16:00").until("1 23:00").wantStarts("1 09:00 a, 1 16:00 a")
+	})
+
+	t.Run("but not once its twin is forgotten", func(t *testing.T) {
+		c := newCrontabs(t, 1).apply("a", at9).until("1 12:00").apply("a", at16)
+		testutil.Check(t, c.main().ForgetRun(t.Context(), "k", schedule.RunID(c.time("1 09:00"))))
+		c.wantNext("1 16:00").until("1 23:00").wantStarts("1 09:00 a, 1 16:00 a")
+	})
+
+	t.Run("but not if its twin will expire first", func(t *testing.T) {
+		c := newCrontabs(t, 1)
+		c.set = storeset.New(storeset.Opened(storeset.Backend, core.Of(lease.New(c.raw, backends.Options{Keep: backends.Keep{DoneAge: 7 * 24 * time.Hour}}))))
+		c.apply("a", "0 8 1 * *").until("2 12:00")
+		if early, late := skipped(c, "a", "0 8 7 * *"), skipped(c, "a", "0 8 12 * *"); early.IsZero() || !late.IsZero() {
+			t.Errorf("the ticks %s and %s are skipped", early, late)
+		}
 	})
 
 	t.Run("but a failed twin leaves it an attempt", func(t *testing.T) {

@@ -91,7 +91,7 @@ func (b *baseline) compare(e *core.Entry, runs []backends.Record) {
 	if b.due.IsZero() || e.At.Sub(b.due) <= b.slack() {
 		return
 	}
-	if b.twinsOf(b.due, &e.Remembered, runs) != nil {
+	if b.twinHasStarted(&e.Remembered, runs) {
 		b.due = b.cron.After(b.due)
 		b.compare(e, runs)
 		return
@@ -99,19 +99,13 @@ func (b *baseline) compare(e *core.Entry, runs []backends.Record) {
 	b.missed = b.due
 }
 
-// twinsOf returns the run ids of the runs that are twins of tick.
-func (b *baseline) twinsOf(tick time.Time, m *core.Remembered, runs []backends.Record) (ids []string) {
-	if !m.Limited || b.cron == nil {
-		return nil
-	}
-
+// twinHasStarted reports whether one of runs is a twin of the due tick.
+func (b *baseline) twinHasStarted(m *core.Remembered, runs []backends.Record) bool {
 	own := core.ZonedSchedule{Schedule: b.schedule, Zone: b.zone}
-	for _, r := range runs {
-		if !IsMark(&r) && m.Twins(own, tick, core.ZonedSchedule{Schedule: r.Schedule, Zone: r.Zone}, tickOf(&r)) {
-			ids = append(ids, r.RunID)
-		}
-	}
-	return ids
+
+	return m.Limited && b.cron != nil && slices.ContainsFunc(runs, func(r backends.Record) bool {
+		return !IsMark(&r) && m.Twins(own, b.due, core.ZonedSchedule{Schedule: r.Schedule, Zone: r.Zone}, tickOf(&r))
+	})
 }
 
 // baselineWithoutRuns returns the baseline of a job that has never started. The job is due at its
@@ -225,12 +219,11 @@ func (b *baseline) next(e *core.Entry, pause *backends.State) time.Time {
 		now = pause.ExpiresAt.Add(-time.Microsecond)
 	}
 
-	tick := schedule.Latest(b.due, b.cron.After(now))
-	twins := b.twinsOf(tick, &e.Remembered, e.Recent)
-	if slices.ContainsFunc(e.Recent, func(r backends.Record) bool {
-		return r.Outcome == backends.Succeeded && slices.Contains(twins, r.RunID)
-	}) {
-		return b.cron.After(tick)
+	own, tick := core.ZonedSchedule{Schedule: b.schedule, Zone: b.zone}, schedule.Latest(b.due, b.cron.After(now))
+	for _, twin := range e.DoneTwins {
+		if other, isTick := schedule.ParseTick(twin.RunID); isTick && e.Remembered.Twins(own, tick, twin.ZonedSchedule, other) {
+			return b.cron.After(tick)
+		}
 	}
 	return tick
 }

@@ -51,8 +51,8 @@ var moveMutants = []mutant{
 
 	{"moves: a refusal records a success", ReportsMove, inState, `«d.setDone»(r.RunID, r.Schedule, r.Zone, at)`,
 		`func(id, _, _ string, at Moment) { _ = d.MarkDone(backends.Record{Key: d.Key, RunID: id, Holder: r.Holder, Owner: r.Owner, Outcome: backends.Succeeded}, backends.Keep{}, at) }`},
-	{"moves: the next start omits a tick whose twin has failed", ReportsMove, inHealth, `«r.Outcome == backends.Succeeded» && slices.Contains(twins`, `true`},
-	{"moves: the next start includes a tick whose twin has succeeded", ReportsMove, inHealth, `slices.Contains(twins, r.RunID)`, `false`},
+	{"moves: the next start omits a tick whose twin has failed", ReportsMove, inState, `s.Attempts > 0 && «!s.Done.IsZero()»`, `true`},
+	{"moves: the next start includes a tick whose twin has succeeded", ReportsMove, inHealth, `e.Remembered.Twins(own, tick, twin.ZonedSchedule, other)`, `false && e.Remembered.Twins(own, tick, twin.ZonedSchedule, other)`},
 	{"moves: a refused host is not named", ReportsMove, inState, `runState.Refused = r.Holder`, ``},
 	{"moves: a left-behind host has the time of the report", ReportsMove, inState, `At: «tick.UTC()»`, `at.Now`},
 }

@@ -124,7 +124,8 @@ func (d *Document) PreviewMove(job core.InstalledJob, now time.Time) *core.Move 
 	moved.Remembered.Schedules = d.Remembered.afterMove(move.From, job.ZonedSchedule())
 
 	twins := moved.movedTwinsOf(backends.Request{RunID: schedule.RunID(next), Schedule: job.Schedule, Zone: job.Zone, Attempts: job.Attempts})
-	if d.firstDone(twins) != "" && d.lastRunSucceeded() {
+	expires := func(id string) bool { return !d.Retains(d.Runs[id], d.Retention(backends.Keep{}), Moment{Early: next}) }
+	if twins = slices.DeleteFunc(twins, expires); d.firstDone(twins) != "" && d.lastRunSucceeded() {
 		move.Skipped = next
 	}
 	return move
@@ -138,6 +139,16 @@ func (d *Document) lastRunSucceeded() bool {
 	})
 	unfinished := d.FindSlot(func(l *Slot) bool { return !l.Released && !l.Recorded && !l.Provisional })
 	return last != nil && last.Outcome == backends.Succeeded && unfinished == nil
+}
+
+// DoneTwins returns the ticks that have started and are done, if their twins are refused.
+func (d *Document) DoneTwins() (all []core.Twin) {
+	for id, s := range d.Runs {
+		if d.Remembered.Limited && s.Attempts > 0 && !s.Done.IsZero() {
+			all = append(all, core.Twin{RunID: id, ZonedSchedule: s.zonedSchedule()})
+		}
+	}
+	return all
 }
 
 // LeftBehind returns the earlier remembered schedules that are still in use concurrently with the

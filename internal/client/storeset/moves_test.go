@@ -337,6 +337,7 @@ func TestSkipASecondStart(t *testing.T) {
 		if early, late := skipped(c, "a", "0 8 7 * *"), skipped(c, "a", "0 8 12 * *"); early.IsZero() || !late.IsZero() {
 			t.Errorf("the ticks %s and %s are skipped", early, late)
 		}
+		c.apply("a", "0 8 12 * *").wantNext("12 08:00").until("13 00:00").wantStarts("1 08:00 a, 12 08:00 a")
 	})
 
 	t.Run("but a failed twin leaves it an attempt", func(t *testing.T) {

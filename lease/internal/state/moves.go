@@ -124,11 +124,16 @@ func (d *Document) PreviewMove(job core.InstalledJob, now time.Time) *core.Move 
 	moved.Remembered.Schedules = d.Remembered.afterMove(move.From, job.ZonedSchedule())
 
 	twins := moved.movedTwinsOf(backends.Request{RunID: schedule.RunID(next), Schedule: job.Schedule, Zone: job.Zone, Attempts: job.Attempts})
-	expires := func(id string) bool { return !d.Retains(d.Runs[id], d.Retention(backends.Keep{}), Moment{Early: next}) }
+	expires := func(id string) bool { return !d.keepsUntil(id, next) }
 	if twins = slices.DeleteFunc(twins, expires); d.firstDone(twins) != "" && d.lastRunSucceeded() {
 		move.Skipped = next
 	}
 	return move
+}
+
+// keepsUntil reports whether the state of a run id will not have expired at t.
+func (d *Document) keepsUntil(id string, t time.Time) bool {
+	return d.Retains(d.Runs[id], d.Retention(backends.Keep{}), Moment{Early: t})
 }
 
 // lastRunSucceeded reports whether the key's last run has succeeded. A run that is in progress or
@@ -141,10 +146,21 @@ func (d *Document) lastRunSucceeded() bool {
 	return last != nil && last.Outcome == backends.Succeeded && unfinished == nil
 }
 
-// DoneTwins returns the ticks that have started and are done, if their twins are refused.
-func (d *Document) DoneTwins() (all []core.Twin) {
+// DoneTwins returns the ticks that have started and are done, if their twins are refused. It omits
+// those that will expire before the newest schedule's next tick.
+func (d *Document) DoneTwins(at Moment) (all []core.Twin) {
+	m := &d.Remembered
+	if !m.Limited || len(m.Schedules) == 0 {
+		return nil
+	}
+	newest := m.Schedules[len(m.Schedules)-1].Cron()
+	if newest == nil {
+		return nil
+	}
+
+	next := newest.After(at.Now)
 	for id, s := range d.Runs {
-		if d.Remembered.Limited && s.Attempts > 0 && !s.Done.IsZero() {
+		if s.Attempts > 0 && !s.Done.IsZero() && d.keepsUntil(id, next) {
 			all = append(all, core.Twin{RunID: id, ZonedSchedule: s.zonedSchedule()})
 		}
 	}

@@ -27,7 +27,7 @@ mkdir /run/www; chown 33 /run/www
 apply='lockrun crontab --apply --system source --to'
 set +e
 `
-	const installed = `(new|changed) .*\nlockrun: installed.*\n`
+	const installed = `(new|changed) .*\nlockrun: installed.*\n(lockrun: the SQLite file .* does not exist yet, .*\n)?`
 
 	const (
 		initStore = `sed -i s,/var/lib/prod.db,/run/prod.db, /etc/lockrun/config.toml; lockrun init -b prod; `

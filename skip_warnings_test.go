@@ -50,7 +50,7 @@ func TestASlowHolderIsReportedOnce(t *testing.T) {
 		skipped(120, options, `"k" is taking too long \(on web-1 for 4m so far\).*may leave its work incomplete.*lockrun stop k`)
 		skipped(60, options)
 
-		if got := invoke(t, open, nil, "check"); !strings.Contains(got.out, "k is slow: it usually takes 1m30s") || !strings.Contains(got.out, "the job is running on web-1") {
+		if got := invoke(t, open, nil, "check"); !strings.Contains(got.out, "k is slow: it usually takes 1m30s") || !strings.Contains(got.out, "its lock is held by web-1") {
 			t.Errorf("%+v", got)
 		}
 		end(token, backends.Stopped)

@@ -193,6 +193,11 @@ func TestAContainerWaitsForTheRepeater(t *testing.T) {
 
 	const script = `sh -c '"$@"; exit' sh "$@"; `
 
+	// asBusyBox gives PID 1 the name and first argument of "busybox APPLET".
+	asBusyBox := func(applet, init string) string {
+		return fmt.Sprintf(`echo 'printf busybox >/proc/1/comm; %s' >%s; exec sh %[2]s "$@"`, init, applet)
+	}
+
 	for name, c := range map[string]struct {
 		init         string // PID 1, whose arguments are lockrun's command line
 		waits, stays bool
@@ -204,6 +209,8 @@ func TestAContainerWaitsForTheRepeater(t *testing.T) {
 		"in the group of PID 1":            {init: script + "exit", waits: true},
 		"in the group of a child of PID 1": {init: "setsid " + script + "exit", waits: true},
 		"not as a child of crond":          {init: `printf crond >/proc/1/comm; "$@"; ` + stay, stays: true},
+		"not as a child of busybox crond":  {init: asBusyBox("crond", `"$@"; `+stay), stays: true},
+		"as a child of another applet":     {init: asBusyBox("ash", `"$@"; exit`), waits: true},
 		"not in a job of cron":             {init: `(setsid ` + script + `exit); ` + stay, stays: true},
 	} {
 		t.Run(name, func(t *testing.T) {

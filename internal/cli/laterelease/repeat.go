@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"time"
 
@@ -90,7 +91,7 @@ func (p *Repeater) Await(inv *invocation.Invocation, signals *invocation.Signals
 // cron and interactive shells start a new group for each job.
 func isMainCommand() bool {
 	// A cron that is PID 1 outlives its jobs, and BusyBox's skips a tick while lockrun waits.
-	if name, _ := os.ReadFile("/proc/1/comm"); string(name) == "crond\n" && proctable.Available() {
+	if isInitCrond() && proctable.Available() {
 		return false
 	}
 
@@ -101,6 +102,15 @@ func isMainCommand() bool {
 
 	leader, _ := proctable.Read(group) // the zero value if the leader has exited
 	return leader.Parent == 1 && proctable.Available()
+}
+
+// isInitCrond reports whether PID 1 is crond, or was started as "busybox crond".
+func isInitCrond() bool {
+	name, _ := os.ReadFile("/proc/1/comm")
+	line, _ := os.ReadFile("/proc/1/cmdline")
+	_, args, _ := strings.Cut(string(line), "\x00")
+
+	return string(name) == "crond\n" || (string(name) == "busybox\n" && strings.HasPrefix(args, "crond\x00"))
 }
 
 // RepeaterMain is the repeater's main function. open returns the stores of a configuration.

@@ -95,6 +95,7 @@ func TestSkipStaysSilentAboutHarmlessLines(t *testing.T) {
 		"lockrun -k k -- job >$LOG",
 		"lockrun -k k -- job >out.txt 2>&1",
 		"lockrun -k k -- job 2>&1 | mail -E ops",
+		"lockrun -k k -- job 2>/dev/stdout | mail ops",
 		"lockrun -k k -- job 2>errors.txt",
 		"lockrun -k k -- job | logger",
 		"lockrun -k k -- job | grep x | tee -a out.txt",

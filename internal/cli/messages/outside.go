@@ -24,7 +24,7 @@ func (l *Listener) warnOfOutputUse() {
 	isLockrun := func(word string) bool { return path.Base(word) == "lockrun" || word == os.Args[0] }
 
 	use, found := shellscript.UseOfOutput(shellline.OfParent(), variable, isLockrun)
-	if !found || !l.run.FirstToWarn(time.Now().UTC().Format("output 2006-01")) {
+	if !found || l.errorsJoinOutput() || !l.run.FirstToWarn(time.Now().UTC().Format("output 2006-01")) {
 		return
 	}
 
@@ -39,4 +39,12 @@ func (l *Listener) warnOfOutputUse() {
 	}
 
 	l.UI.Warn("this run of %q was skipped, but its shell line still %s, outside the lock (reported once a month); %s", l.Cfg.Key, harm, remedy)
+}
+
+// errorsJoinOutput reports whether stdout and stderr are one file, as after 2>/dev/stdout. A warning
+// would then become the job's output.
+func (l *Listener) errorsJoinOutput() bool {
+	out, errOut := l.Out.Stat()
+	errs, errErrs := l.Err.Stat()
+	return errOut == nil && errErrs == nil && os.SameFile(out, errs)
 }

@@ -17,7 +17,7 @@ var (
 		Name: "acquire", Needs: "--key KEY",
 		Help: "acquire a lock for a shell script and print its fencing token",
 		Long: "With --while-pid $$, the lease is renewed until the script exits. Otherwise --ttl is required, and the lease expires after that time.\n" +
-			"This script holds the lock across two steps. Select a shared store with LOCKRUN_BACKEND, or with the same -b in each command:\n" +
+			"This script holds the lock across two steps; any steps that you append run without the lock. Select a shared store with LOCKRUN_BACKEND, or with the same -b in each command:\n" +
 			acquireRecipe +
 			"Keep the signal traps. Without them, bash releases the lock in the middle of a cancelled step, and records a success.\n" +
 			"lockrun cannot stop your script if the lease is lost, so call lockrun renew before each step that must not run twice. " +
@@ -67,6 +67,8 @@ const acquireRecipe = `    #!/bin/sh
     ./migrate
     lockrun renew --key deploy --token "$token"
     ./switch
+    trap - EXIT
+    lockrun release --key deploy --token "$token" --status 0
 `
 
 func checkRun(in *Input) {

@@ -123,7 +123,11 @@ func enclosingKey(ctx context.Context, inv *invocation.Invocation, set *storeset
 }
 
 func reportPausedKey(inv *invocation.Invocation, set *storeset.Set, paused storeset.Paused) {
-	if !paused.Known {
+	switch {
+	case paused.Known:
+	case selectsNoStore(inv.Cfg):
+		inv.UI.Warn("paused %q, but only on the local store, which has never seen this key; %s", paused.Keys[0], selectStore)
+	default:
 		inv.UI.Warn("paused %q, but %s has never seen this key; check its spelling, or use --all or --prefix to pause a group of keys",
 			paused.Keys[0], set.Name())
 	}
@@ -135,12 +139,19 @@ func reportPausedKey(inv *invocation.Invocation, set *storeset.Set, paused store
 // shows which keys were paused.
 func reportPausedKeys(inv *invocation.Invocation, set *storeset.Set, paused storeset.Paused) {
 	until := pauseEnd(inv, resumeCommand(inv, backends.PrefixScope(inv.Cfg.Prefix)))
+
+	remedy, onlyLocal := "; see "+inv.CommandLine("status"), ""
+	if selectsNoStore(inv.Cfg) {
+		onlyLocal = "; this pause covers only the local store, so " + selectStore
+		remedy = onlyLocal
+	}
+
 	if !paused.Known {
-		inv.UI.Warn("paused every %s %s, but %s has no matching key yet; see %s", selection(inv), until, set.Name(), inv.CommandLine("status"))
+		inv.UI.Warn("paused every %s %s, but %s has no matching key yet%s", selection(inv), until, set.Name(), remedy)
 		return
 	}
 
-	inv.UI.Announce("paused: runs of %s, and of any new %s, are skipped %s", someKeys(paused.Keys), selection(inv), until)
+	inv.UI.Announce("paused: runs of %s, and of any new %s, are skipped %s%s", someKeys(paused.Keys), selection(inv), until, onlyLocal)
 }
 
 func pauseEnd(inv *invocation.Invocation, resumed string) string {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -45,12 +46,8 @@ func stop(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) er
 		Asked: func(job backends.State) { reportStopRequest(inv, job) },
 	})
 
-	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
-	case notHeld && inv.Cfg.Token != 0:
-		inv.UI.Err("nothing to stop: %q is not running with token %d; see %s", key, inv.Cfg.Token, inv.CommandLine("status"))
-		return invocation.ErrFailed
-	case notHeld:
-		inv.UI.Err("nothing to stop: %q is not running", key)
+	if errors.Is(err, backends.ErrNotHeld) {
+		inv.UI.Err("nothing to stop: %q is not running%s", key, notRunningDetail(inv))
 		return invocation.ErrFailed
 	}
 
@@ -61,6 +58,22 @@ func stop(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) er
 		}
 	}
 	return cmp.Or(err, exitErr)
+}
+
+// notRunningDetail completes the message that a job is not running.
+func notRunningDetail(inv *invocation.Invocation) string {
+	var token string
+	if inv.Cfg.Token != 0 {
+		token = fmt.Sprintf(" with token %d", inv.Cfg.Token)
+	}
+
+	switch {
+	case selectsNoStore(inv.Cfg):
+		return token + " on the local store; " + selectStore
+	case token != "":
+		return token + "; see " + inv.CommandLine("status")
+	}
+	return ""
 }
 
 // reportStopRequest prints that a stop was requested, and warns immediately if the holder is

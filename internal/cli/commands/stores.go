@@ -8,10 +8,19 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 func isUsage(err error) bool { return errors.As(err, new(*backends.UsageError)) }
+
+// selectsNoStore reports whether no setting selects a store, so that the command uses the local one.
+func selectsNoStore(cfg *config.Config) bool {
+	return len(cfg.Backends) == 1 && cfg.Backends[0].URL == ""
+}
+
+// selectStore is the remedy if selectsNoStore, because a crontab line may name its store with -b.
+const selectStore = "if your jobs use another store, select it with --backend"
 
 // openStores returns the stores for a subcommand, or an error if one of their URLs is invalid.
 func openStores(inv *invocation.Invocation) (*storeset.Set, error) {

@@ -49,7 +49,7 @@ func (a *application) expectJobs(jobs []certainJob) {
 	for _, err := range errs {
 		if err != nil {
 			a.inv.UI.Announce("%v (the crontab is installed, but lockrun check will not know of new or moved jobs "+
-				"until they run or you apply the file again)", err)
+				"until they run or you apply the file again; a moved job with --attempts can start at both times, even if you apply the file again)", err)
 			a.inv.UI.Flush()
 		}
 	}

@@ -260,6 +260,10 @@ func FuzzCrontab(f *testing.F) {
 
 	f.Add("# lockrun: defaults -b a --prefix p/\n@daily if a; then b; fi | c\n@daily lockrun -k k --schedule @daily -c d", false)
 
+	f.Add("0\u00a02 * * * a b\n0 2 *\u3000* * c d\n@daily\u202fe\n\u2028\n0\v2\f* * *\u0085f g h", false)
+	f.Add("0 \u200b2 * * * root\u00a0a\n\ufeff@daily b\u2060 c\n#\u00a0lockrun:\u00adskip\nA\u00a0=\xa0b\n0 \u00a02 * * * d e", true)
+	f.Add("@daily python3 1.py --token a | bash -s Qx7LmZp4Vt9Kd2abc\n@daily nice sh -c a://b:c@d # lockrun: --key k", false)
+
 	f.Fuzz(func(t *testing.T, text string, system bool) {
 		o := options
 		o.System = system

@@ -185,6 +185,8 @@ func (c *converter) parseJob(number int, line string, above parseState) *job {
 		return nil
 	case j.times == "@reboot", errors.Is(err, schedule.ErrNever):
 		return nil
+	case err != nil && describeUnusual(j.times) != "":
+		err = fmt.Errorf("the time fields contain %s; retype all five fields in ASCII, with an ordinary space after each", describeUnusual(j.times))
 	case strings.Contains(j.times, "~") && err != nil:
 		err = errors.New(`with ~ in the schedule, each host picks a different random time; use a fixed time with --splay, or ` + markSkip)
 	case err != nil:
@@ -208,7 +210,7 @@ func (c *converter) parseJob(number int, line string, above parseState) *job {
 func checkFieldCount(times string) error {
 	names := []string{"a minute", "an hour", "a day of the month", "a month", "a day of the week"}
 
-	for i, field := range strings.Fields(times) {
+	for i, field := range strings.Split(times, " ") {
 		alone := strings.Repeat("* ", i) + field + strings.Repeat(" *", len(names)-1-i)
 		if _, err := schedule.ParseIn(alone, "UTC"); err == nil || strings.IndexAny(field, "0123456789*?") == 0 {
 			continue

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -145,12 +146,14 @@ func (c Cron) refusedField(times string) string {
 		fields[4].high = 6
 	}
 
-	words := strings.Fields(times)
+	words := strings.Split(times, " ")
 	if len(words) != len(fields) {
 		return times
 	}
 
 	for i, word := range words {
+		word = strings.TrimRightFunc(word, unicode.IsSpace) // cron ignores a no-break space only there
+
 		// In cronie, ~ selects a random time. Debian's cron ignores the rest of a field after ~ or
 		// #.
 		unread := c == Cronie && strings.Contains(word, "~") || c == Vixie && strings.IndexAny(word, "~#") > 0

@@ -1,10 +1,12 @@
 package crontab
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/xrash/smetrics"
 )
@@ -80,6 +82,24 @@ func describeLookalike(text string) string {
 		}
 	}
 	return ""
+}
+
+// describeUnusual describes the first character of text that is not visible ASCII or a space, or
+// returns "".
+func describeUnusual(text string) string {
+	at := strings.IndexFunc(text, func(r rune) bool { return r < ' ' || r > '~' })
+	if at < 0 {
+		return ""
+	}
+
+	switch r, size := utf8.DecodeRuneInString(text[at:]); {
+	case r == utf8.RuneError && size == 1:
+		return fmt.Sprintf("the non-ASCII byte 0x%X", text[at])
+	case unicode.IsGraphic(r):
+		return cmp.Or(describeLookalike(string(r)), fmt.Sprintf("the character %c (%[1]U)", r))
+	default:
+		return fmt.Sprintf("the invisible character %U", r)
+	}
 }
 
 // addLookalikeHint extends err if comment contains a lookalike character, which is the likely cause

@@ -24,3 +24,40 @@ func TestMissingTimeFieldIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestUnusualCharacterInTheTimeFieldsIsNamed(t *testing.T) {
+	for line, want := range map[string]string{
+		"0\u00a02 * * * job --password hunter2":  "the non-ASCII space U+00A0",
+		"0 2\u00a0*\u00a0*\u00a0* job a hunter2": "the non-ASCII space U+00A0",
+		"0 2 * * *\u00a0~/job hunter2":           "the non-ASCII space U+00A0",
+		"0\u30002 * * * job a":                   "the non-ASCII space U+3000",
+		"\u00a0":                                 "the non-ASCII space U+00A0",
+		"@daily\u202fjob":                        "the non-ASCII space U+202F",
+		"0 2 * * \u200b* job":                    "the invisible character U+200B",
+		"\ufeff0 2 * * * job":                    "the invisible character U+FEFF",
+		"0\v2 * * * job hunter2":                 "the invisible character U+000B",
+		"0 2 * * 1\u20135 job":                   "the character \u2013 (U+2013)",
+		"0 2 * * \u043f\u043d job":               "the character \u043f (U+043F)",
+		"0\xa02 * * * job hunter2":               "the non-ASCII byte 0xA0",
+	} {
+		text := "@daily first\n" + line + "\n"
+		out, findings := Wrap(text, options)
+		if out != "" || len(findings) != 1 || !strings.HasPrefix(findings[0].String(), "line 2: the time fields contain "+want+";") {
+			t.Errorf("%+q: got %v", line, findings)
+		}
+
+		// An installed crontab may have such a line, which must not prevent its replacement.
+		if undone, _ := Undo(text, options); undone != text {
+			t.Errorf("%+q: undoing gives %q", line, undone)
+		}
+	}
+}
+
+func TestNoBreakSpaceNextToASpaceIsReportedIfCronRejectsIt(t *testing.T) {
+	for line, isRejected := range map[string]bool{"0 \u00a02 * * * job": true, "\u00a00 2 * * * job": true, "0 2 * * *\u00a0 job": false} {
+		_, findings := Wrap(line, optionsFor(hostWith(t, "cron")))
+		if reported := len(findings) == 1 && strings.Contains(findings[0].Text, `\u00a0`); reported != isRejected {
+			t.Errorf("%+q: got %v", line, findings)
+		}
+	}
+}

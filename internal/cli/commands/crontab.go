@@ -176,6 +176,8 @@ func printFinding(inv *invocation.Invocation, f crontab.Finding) {
 }
 
 func checkCrontab(inv *invocation.Invocation, text string, o crontab.Options) error {
+	o.CronPathLacksLockrun = installed.CronOf(o.Host).LacksProgram("lockrun")
+
 	var findings []crontab.Finding
 	if crontab.IsSource(text, o) && !isInstalled(inv, text) {
 		_, findings = crontab.Wrap(text, o)

@@ -39,6 +39,7 @@ func adviceCases(t *testing.T) []adviceCase {
 	debian, busyBox := hostWith(t, "cron"), Host{Cron: BusyBox}
 
 	cases := []adviceCase{
+		{debian, byHand + "-- a", "full path", strings.Replace(byHand, "lockrun", "/usr/local/bin/lockrun", 1) + "-- a", false},
 		{debian, keyed("backup /bin/a"), "add --system", "", false},
 		{debian, keyed("a $(date +%F)"), `unquoted \%`, keyed(`a $(date +\%F)`), false},
 		{busyBox, "0 2 * * * curl http://h/#top", "into a script", "0 2 * * * ./script", false},
@@ -183,6 +184,7 @@ func TestFollowingAdvice(t *testing.T) {
 	for _, c := range adviceCases(t) {
 		o := optionsFor(c.host)
 		o.ForThisHost = c.advice == "define it"
+		o.CronPathLacksLockrun = c.advice == "full path"
 		if o.ForThisHost || strings.Contains(c.before, " lockrun -") {
 			o.Jobs.Flags = nil
 		}

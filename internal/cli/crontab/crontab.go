@@ -82,6 +82,9 @@ type Options struct {
 	Jobs     config.Jobs     // options for every job; no line breaks
 	Prefix   string          // prepended to every key
 
+	// CronPathLacksLockrun is set by --check if a shell with cron's default PATH cannot find lockrun.
+	CronPathLacksLockrun bool
+
 	// Source is the file that was converted, if the new crontab of [Compare] came from one.
 	Source string
 	// HasOtherSettings reports whether the user's jobs may get settings from neither the crontab nor
@@ -90,7 +93,7 @@ type Options struct {
 
 	CheckStores func([]config.Store) error // validates store URLs; may be nil
 	CheckURL    func(config.Store) error   // like CheckStores, but opens nothing; may be nil
-	adopting    bool                       // also warn about programs that follow a wrapper's option values
+	adopting    bool                       // every job will get a key comment; also warn about programs behind option values
 	grouping    bool                       // report each lint warning once, as if its rule were shared
 }
 

@@ -34,6 +34,7 @@ var lintRules = []lintRule{
 	// The job never starts. These rules come first, because no other warning matters until then.
 	{check: checkInvalidSettings, appliesTo: converted | byHand | atReboot, shared: true},
 	{check: checkUndefinedStore, appliesTo: converted | byHand | atReboot, shared: true, always: true},
+	{check: checkBareLockrun, appliesTo: converted | byHand | skipped | atReboot, shared: true},
 
 	// The host's cron or shell interprets the line differently.
 	{check: checkUserColumn, appliesTo: converted},
@@ -161,14 +162,16 @@ func (c *converter) lint(plans []*plan) {
 
 		text := strings.Join(list, "; also, ")
 		if p.isConverted() && (strings.Contains(text, markSkip) || strings.Contains(text, `"# lockrun: --`)) {
-			text += editUnconverted
+			text += editSourceOrCall
 		}
 		c.warn(p.line, text)
 	}
 }
 
-// editUnconverted completes advice to add a directive, which has no effect on a converted line.
-const editUnconverted = "; this line is already converted, so edit its source file, which lockrun crontab --adopt can create"
+// editSourceOrCall completes advice to add a directive, which does not change a line that calls
+// lockrun. A hand-written line with -c cannot be told from a converted one.
+const editSourceOrCall = `; this line already calls lockrun, so edit its source file if --apply installed the line; otherwise, ` +
+	`pass any options to lockrun directly, and on a "skip" line, replace the lockrun call with the job's command, without the quotes that -c needed`
 
 func lineNumbers(lines []int) string {
 	const most = 20

@@ -52,6 +52,22 @@ func checkUserColumn(p *plan, _ *jobIndex) string {
 	return ""
 }
 
+var bareLockrun = pattern(`^(cd\s[^;&|]*(&&|;)\s*)?lockrun(\s|$)`)
+
+// checkBareLockrun warns about a line that cron's shell cannot run, because lockrun is installed
+// outside cron's PATH. Another SHELL, or BASH_ENV, may extend that PATH.
+func checkBareLockrun(p *plan, _ *jobIndex) string {
+	isSet := func(name string) bool {
+		_, found := p.vars.lookup(name)
+		return found
+	}
+
+	if !p.CronPathLacksLockrun || !bareLockrun().MatchString(cmp.Or(p.locked, p.job).command) || isSet("PATH") || isSet("SHELL") || isSet("BASH_ENV") {
+		return ""
+	}
+	return "lockrun is not in the PATH that this host's cron gives to jobs, so the shell would not find it; write lockrun's full path, such as /usr/local/bin/lockrun"
+}
+
 var (
 	beforeFormat = pattern(`(\s['"]?\+\S*|://\S*|\bprintf\s.*|=|\s--?[a-z-]+\s+)$`)
 	shellSyntax  = pattern("[<>|;&`]|\\$\\(")

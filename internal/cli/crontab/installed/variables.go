@@ -81,6 +81,17 @@ func (c Cron) defaultPath() string {
 	return "/usr/bin:/bin"
 }
 
+// LacksProgram reports whether the cron is Debian's or cronie, and a job that sets no PATH would
+// certainly not find the program name.
+func (c Cron) LacksProgram(name string) bool {
+	hasFixedPath := c.OS == "linux" && (c.Kind == crontab.Vixie || c.Kind == crontab.Cronie) && !c.inheritsPath()
+
+	return hasFixedPath && !slices.ContainsFunc(filepath.SplitList(c.defaultPath()), func(dir string) bool {
+		_, err := os.Stat(c.path(filepath.Join(dir, name)))
+		return err == nil
+	})
+}
+
 // inheritsPath reports whether the daemon is started with -P, as on Ubuntu, in which case it does
 // not set PATH for jobs.
 func (c Cron) inheritsPath() bool {

@@ -96,3 +96,27 @@ func TestMayConfigure(t *testing.T) {
 		}
 	}
 }
+
+func TestLacksProgram(t *testing.T) {
+	local := []string{"usr/local/bin/lockrun", ""}
+
+	for name, c := range map[string]struct {
+		cron Cron
+		want bool
+	}{
+		"Debian":            {hostWith(t, crontab.Vixie, "linux", local...), true},
+		"cronie":            {hostWith(t, crontab.Cronie, "linux", local...), true},
+		"in /usr/bin":       {hostWith(t, crontab.Vixie, "linux", "usr/bin/lockrun", ""), false},
+		"in cronie's /sbin": {hostWith(t, crontab.Cronie, "linux", "sbin/lockrun", ""), false},
+		"cron -P":           {hostWith(t, crontab.Vixie, "linux", "lib/systemd/system/cron.service", "ExecStart=/usr/sbin/cron -f -P\n"), false},
+		"crond -P":          {hostWith(t, crontab.Cronie, "linux", "etc/sysconfig/crond", "CRONDARGS=-P\n"), false},
+		"BusyBox":           {hostWith(t, crontab.BusyBox, "linux", local...), false},
+		"supercronic":       {hostWith(t, crontab.Supercronic, "linux", local...), false},
+		"no cron":           {hostWith(t, "", "linux", local...), false},
+		"macOS":             {hostWith(t, crontab.Vixie, "darwin", local...), false},
+	} {
+		if got := c.cron.LacksProgram("lockrun"); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

@@ -12,6 +12,8 @@ import (
 
 var convertedKey = regexp.MustCompile(`--key[ =](\S+)`)
 
+var convertedAbout = regexp.MustCompile(`--about ('[^']*'|\S+)`)
+
 // withUsers converts a user's crontab to the system format by adding a user field.
 func withUsers(jobs string) string {
 	return regexp.MustCompile(`(?m)^(@\w+|[\d*]\S*(\s+\S+){4})\s`).ReplaceAllString(jobs, "$0 root ")
@@ -53,6 +55,24 @@ func TestKeysOfConvertedCrontabs(t *testing.T) {
 			if got := today.exits(0, undo+" jobs").stdout + "\n"; got != plain {
 				t.Errorf("%s does not restore what %s has converted:\n%s", undo, old.name, got)
 			}
+		}
+	}
+}
+
+// A new host recognises a moved job by its description, and hosts warn of a clash if theirs differ.
+func TestDescriptionsAreThoseOfThePreviousRelease(t *testing.T) {
+	t.Parallel()
+	old, today := hosts(t, releases.Latest(), sqliteURL(t))
+
+	for _, file := range []string{"testdata/crontab", "../../cli/crontab/testdata/ordinary"} {
+		old.write("jobs", strings.ReplaceAll(testutil.ReadFile(t, file), "\n-", "\n")) // only cronie accepts a leading -
+		names := func(h host) []string {
+			converted := h.exits(0, "crontab jobs").stdout
+			return append(convertedAbout.FindAllString(converted, -1), keysOfJobs(converted)...)
+		}
+
+		if got, want := names(today), names(old); len(want) < 50 || !slices.Equal(got, want) {
+			t.Errorf("%s: got\n%q\nbut %s gave\n%q", file, got, old.name, want)
 		}
 	}
 }

@@ -114,7 +114,6 @@ func TestAMoveOnTwoStores(t *testing.T) {
 	todaysPayer.pay(16, "").wants(76)
 }
 
-// 1.10.0 stores the field "taken" after a change of command, and then records no move itself.
 func TestAMoveAfterThePreviousReleaseHasChangedTheCommand(t *testing.T) {
 	t.Parallel()
 	old, today := payersOnSQLite(t)
@@ -188,5 +187,26 @@ func TestThePreviousReleaseDoesNotCallASkippedStartLate(t *testing.T) {
 
 		old.exits(code, "check")
 		today.exits(code, "check")
+	}
+}
+
+// The refused tick must be later than the move, so package lease backdates the move.
+func TestTheHolderThatAnEarlierReleaseRefusedIsNamed(t *testing.T) {
+	t.Parallel()
+
+	for _, r := range releases.Since("1.11.0") {
+		url := sqliteURL(t)
+		old, today := hosts(t, r, url)
+		today.exits(0, "init")
+
+		p := payer{key: "k", stores: "-b " + url, noon: time.Now().UTC().Truncate(time.Hour)}.onAnotherHost(old)
+		b := core.Of(lease.New(backdate.Store{Store: today.openSQLite(), Behind: time.Since(p.tickAt(5))}, backends.Options{}))
+		defer b.Close()
+		testutil.Check(t, b.Expect(t.Context(), []core.InstalledJob{{Key: "k", Schedule: "0 6 * * *", Zone: p.zone(), Attempts: 1,
+			Changed: true, MayMove: true, Previous: []core.ZonedSchedule{{Schedule: "0 9 * * *", Zone: p.zone()}}}}))
+
+		p.pay(6, "").wants(0)
+		p.pay(9, "--holder left-behind-1").wants(76)
+		today.exits(0, "check").contains("left-behind-1")
 	}
 }

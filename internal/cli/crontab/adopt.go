@@ -1,7 +1,6 @@
 package crontab
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,12 +18,13 @@ import (
 // After an [Error], Adopt returns "" and the line numbers refer to text. Otherwise they refer
 // to the source file, which is the file that the user will edit.
 func Adopt(text string, o Options) (string, []Finding) {
+	o.adopting = true
 	if converted, findings := Wrap(text, o); converted == "" {
 		return "", findings
 	}
 
 	bare := o
-	bare.Jobs.Flags, bare.Prefix, bare.adopting = nil, "", true
+	bare.Jobs.Flags, bare.Prefix = nil, ""
 
 	source, a := sourceOf(text, o)
 	// Plan the jobs with their new keys, because a config file may have settings for those keys.
@@ -177,7 +177,7 @@ func keysInUse(plans []*plan) map[string]bool {
 
 // newKey returns a readable key that is unique within the crontab. The result excludes the prefix.
 func (a *adoption) newKey(p *plan) string {
-	name := cmp.Or(readableName(p.script, p.vars), p.name)
+	name := p.adoptedName()
 
 	key := name
 	for n := max(2, a.numbers[p.prefix+name]); a.taken[p.prefix+key]; n++ {

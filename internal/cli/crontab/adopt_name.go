@@ -1,6 +1,7 @@
 package crontab
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -24,21 +25,40 @@ var (
 	notInName   = pattern(`[^a-z0-9_]+`)
 )
 
-// readableName returns a short key for a job, such as send_invoices, or "". It uses only words that
-// are allowed in a description, so it contains no secret.
-func readableName(s shellscript.Script, vars *variables) string {
-	const longest = 32
+// adoptedName returns the key that --adopt invents for a plain job, without its prefix.
+func (p *plan) adoptedName() string {
+	name, program := readableName(p.script, p.vars)
+	standIn := standInsOf(p.script)[program]
+	if name == "" {
+		name, standIn = p.name, p.nameStandIn
+	}
+	if standIn == "" {
+		return name
+	}
 
+	// Two jobs may differ only in the hidden word, so keep the default key's hash.
+	return cmp.Or(shortName([]string{standIn}, ""), "job") + strings.TrimPrefix(p.key(), p.prefix+p.name)
+}
+
+// readableName returns a short key for a job, such as send_invoices, or "", and the supposed program
+// from which that key derives. Apart from that program, it uses only words that cannot be secret.
+func readableName(s shellscript.Script, vars *variables) (name, program string) {
 	var words []string
 	for _, c := range s.Commands {
 		described := strings.Fields(asciiNames.describe(c, vars))
 		if len(described) > 0 && (words == nil || among(auxiliaryCommands, words[0])) {
-			words = described
+			words, program = described, c.Words[c.At]
 		}
 	}
+	return shortName(words, s.Dir), program
+}
+
+// shortName makes a key of the words of a description.
+func shortName(words []string, dir string) string {
+	const longest = 32
 
 	name := ""
-	for _, part := range nameParts(words, s.Dir) {
+	for _, part := range nameParts(words, dir) {
 		part = strings.Trim(notInName().ReplaceAllString(strings.ToLower(part), "-"), "-")
 		if longer := strings.Trim(name+"-"+part, "-"); name == "" || len(longer) <= longest {
 			name = longer

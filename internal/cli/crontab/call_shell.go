@@ -18,9 +18,16 @@ import (
 type shellLine struct {
 	calls     []config.Call // lockrun calls that acquire a lease
 	acquires  bool          // one of calls is "lockrun acquire"
-	outside   []string      // other programs, except shellscript.Harmless
+	outside   *outsider     // the first other program, except shellscript.Harmless; may be nil
 	truncates string        // a file that a redirection truncates
 	err       error         // the error from parsing the line or a lockrun call
+}
+
+// outsider is a command that runs without lockrun.
+type outsider struct {
+	program   string // only a guess, which may be a secret argument
+	standIn   string // see standInFor
+	firstWord string // names the command in a message
 }
 
 func (s shellLine) wrapped() bool { return len(s.calls) > 0 }
@@ -55,7 +62,11 @@ func (r *shellReader) read(line string) {
 func (r *shellReader) visit(node syntax.Node) bool {
 	switch n := node.(type) {
 	case *syntax.CallExpr:
+		calls, outside := len(r.calls), r.outside
 		r.command(r.expand.Words(n.Args))
+		if r.outside != outside && len(r.calls) == calls { // otherwise a nested line has named it
+			r.outside.firstWord = shellscript.FirstWord(n)
+		}
 
 	case *syntax.Redirect:
 		target := r.expand.Text(n.Word.Parts)
@@ -100,15 +111,21 @@ func (r *shellReader) command(words []string) {
 		}
 	}
 
-	switch name := path.Base(words[at]); {
+	name, isFirst := path.Base(words[at]), r.outside == nil
+	switch {
 	case at > 1 && strings.HasPrefix(words[at-1], "-") && strings.HasSuffix(words[at-1], "c"): // sh -c LINE
 		// Expand no variables in the nested line, because a self-referencing one would recurse
 		// forever.
 		inner := &shellReader{shellLine: r.shellLine, lockrun: r.lockrun, subcommands: r.subcommands}
 		inner.read(words[at])
 		r.shellLine = inner.shellLine
-	case !slices.Contains(shellscript.Harmless, name):
-		r.outside = append(r.outside, name)
+	case isFirst && !slices.Contains(shellscript.Harmless, name):
+		r.outside = &outsider{program: name}
+	}
+
+	// The supposed nested line may also be a secret, as in "--sync TOKEN".
+	if isFirst && r.outside != nil && r.outside.program == name {
+		r.outside.standIn = cmp.Or(r.outside.standIn, standInFor(words, at))
 	}
 }
 

@@ -54,8 +54,8 @@ func (c *converter) checkWrapped(j *job) {
 	case sh.err != nil:
 		c.report(Problem, j.line, "%s", j.shellError())
 	case sh.acquires: // with lockrun acquire, the script decides what the lock covers
-	case len(sh.outside) > 0:
-		c.report(Problem, j.line, "%s runs outside the lock; %s", ui.Quoted(sh.outside[0]), remedy)
+	case sh.outside != nil:
+		c.report(Problem, j.line, "%s runs outside the lock; %s", ui.Quoted(sh.outside.firstWord), remedy)
 	case sh.truncates != "":
 		c.report(Problem, j.line, "the output redirection is outside the lock, so it truncates %s even when the job is skipped; %s", ui.Quoted(sh.truncates), remedy)
 	}

@@ -132,6 +132,9 @@ func movedIntoScript(was, e *entry) bool {
 		return false
 	}
 
-	name := readableName(was.plan.script, was.plan.vars)
-	return e.key == e.plan.prefix+name && readableName(e.plan.script, e.plan.vars) != name
+	name, _ := readableName(was.plan.script, was.plan.vars)
+	newName, _ := readableName(e.plan.script, e.plan.vars)
+	isAdopted := e.key == e.plan.prefix+name || (name != "" && e.key == e.plan.prefix+was.plan.adoptedName())
+
+	return isAdopted && newName != name
 }

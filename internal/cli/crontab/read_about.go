@@ -56,12 +56,18 @@ var (
 // about returns the job's default description (--about). Descriptions are saved in the store and
 // any argument may be a password, so the result contains only program names and words whose
 // position and form show that they are not secrets.
-func about(s shellscript.Script, vars *variables) string { return unicodeNames.about(s, vars) }
+func about(s shellscript.Script, vars *variables) string {
+	return unicodeNames.about(s, vars, standInsOf(s))
+}
 
-func (n namePatterns) about(s shellscript.Script, vars *variables) string {
+func (n namePatterns) about(s shellscript.Script, vars *variables, hidden standIns) string {
 	var parts []string
 	for _, c := range s.Commands {
-		if part := n.describe(c, vars); part != "" && !slices.Contains(parts, part) {
+		part := hidden[c.Words[c.At]]
+		if part == "" || c.Substituted {
+			part = n.describe(c, vars)
+		}
+		if part != "" && !slices.Contains(parts, part) {
 			parts = append(parts, part)
 		}
 	}

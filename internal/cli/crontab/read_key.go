@@ -1,7 +1,6 @@
 package crontab
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"os"
@@ -69,14 +68,17 @@ func (j *job) key(more ...string) string {
 	return fmt.Sprintf("%s-%x", j.name, sum[:4])
 }
 
-// nameOf returns the name of the line's first program, without its extension, for use in a key.
-func nameOf(shell shellLine) string {
-	if len(shell.outside) == 0 {
-		return "job"
+// nameOf returns the name of the line's first program, without its extension, for use in a key, and
+// that program's stand-in if it looks secret.
+func nameOf(shell shellLine) (name, standIn string) {
+	if shell.outside == nil {
+		return "job", ""
 	}
 
-	name, _, _ := strings.Cut(strings.ToLower(shell.outside[0]), ".")
+	name, _, _ = strings.Cut(strings.ToLower(shell.outside.program), ".")
 	words := strings.FieldsFunc(name, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '_' })
-
-	return fmt.Sprintf("%.40s", cmp.Or(strings.Join(words, "-"), "job"))
+	if len(words) == 0 {
+		return "job", ""
+	}
+	return fmt.Sprintf("%.40s", strings.Join(words, "-")), shell.outside.standIn
 }

@@ -176,8 +176,10 @@ func (p *plan) explicitFlags() config.Flags {
 // command.
 func (p *plan) generatedAbouts() []string {
 	abouts := []string{about(p.script, p.vars)}
-	if earlier := asciiNames.about(p.script, p.vars); earlier != "" {
-		abouts = append(abouts, earlier)
+	for _, names := range []namePatterns{unicodeNames, asciiNames} {
+		if earlier := names.about(p.script, p.vars, nil); earlier != "" {
+			abouts = append(abouts, earlier)
+		}
 	}
 	return abouts
 }

@@ -148,10 +148,13 @@ func (t *outputTracer) callConsumes(call *syntax.CallExpr) bool {
 		return false
 	}
 
-	// c.Name is only a guess at what a wrapper or interpreter runs, so it may be a secret argument.
-	t.Program = path.Base(asWritten().Text(call.Args[0].Parts))
+	t.Program = FirstWord(call)
 	return true
 }
+
+// FirstWord names a command in a message. [Command.Name] does not suit that purpose, because it is
+// only a guess at what a wrapper or interpreter runs, and may be a secret argument.
+func FirstWord(call *syntax.CallExpr) string { return path.Base(asWritten().Text(call.Args[0].Parts)) }
 
 // redirects reports whether statement redirects its stdout.
 func (t *outputTracer) redirects(statement *syntax.Stmt) bool {

@@ -56,14 +56,14 @@ func cronAt(when time.Time, text string) string {
 	return strings.ReplaceAll(text, "0 2 * * *", when.Format("4 15 * * *"))
 }
 
-// TestUnderCron runs the README's recipe and the manual's crontab line on fleets of up to three
-// hosts, with Redis and a real cron daemon, because only cron itself can show how it parses a line
-// and what it mails. All fleets share one tick, so the test waits only once.
+// TestUnderCron runs the crontab lines and recipes of the README and the manual on fleets of up to
+// three hosts, with Redis and a real cron daemon, because only cron itself can show how it parses a
+// line and what it mails. All fleets share one tick, so the test waits only once.
 func TestUnderCron(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "root", "unshare", "cron", "busybox", "bash")
-	redis := testserver.StartRedis(t, testserver.RedisConfig{})
+	redis := testserver.StartRedis(t, testserver.RedisConfig{Password: storePassword})
 
 	readme := &document{t: t, name: "README.md"}
 	manual := &document{t: t, name: "docs/cron.md"}
@@ -80,7 +80,7 @@ func TestUnderCron(t *testing.T) {
 	var hosts []*cronHost
 	add := func(size int, settings string) fleet {
 		url := fmt.Sprintf("redis://%s?prefix=fleet%d:", redis.Addr(), len(hosts))
-		config := strings.ReplaceAll(readme.block("toml"), "redis://redis.example:6379", url)
+		config := strings.ReplaceAll(readme.block("toml"), readmeStore, url)
 		f := newFleet(t, size, "backend_timeout = '50s'\n"+settings+config)
 		hosts = append(hosts, f.hosts...)
 		return f
@@ -92,6 +92,8 @@ func TestUnderCron(t *testing.T) {
 	otherTzdata := add(2, "")
 	changedLine := add(3, "")
 	prefixed := add(3, "")
+	reconcile := add(2, "")
+	failedReconcile := add(2, "")
 	backup := add(2, "")
 	failedBackup := add(2, "")
 	original := add(1, "")
@@ -111,6 +113,8 @@ func TestUnderCron(t *testing.T) {
 	original.mustRun("echo SETTING=on >/etc/settings")
 	converted.mustRun("echo SETTING=on >/etc/settings")
 
+	reconcile.withJobScript("true")
+	failedReconcile.withJobScript("echo disk full; exit 3")
 	backup.withDatabase("echo new")
 	failedBackup.withDatabase("echo half; exit 1")
 
@@ -128,6 +132,8 @@ func TestUnderCron(t *testing.T) {
 		healthy.install(cronAt(tick, line))
 		noConfig.install(cronAt(tick, line))
 		prefixed.install(cronAt(tick, strings.TrimSpace(line)+" | gzip >shop.gz\n"))
+		reconcile.install(cronAt(tick, blocksOf(t, "README.md", "crontab")[0]))
+		failedReconcile.install(cronAt(tick, blocksOf(t, "README.md", "crontab")[0]))
 		backup.install(cronAt(tick, backup.backupLine(t)))
 		failedBackup.install(cronAt(tick, failedBackup.backupLine(t)))
 		changedLine.install(cronAt(tick, "0 2 * * * ") + earlier)
@@ -220,6 +226,18 @@ func TestUnderCron(t *testing.T) {
 
 	t.Run("a pipeline outside the lock causes one mail", func(t *testing.T) {
 		prefixed.wants(t, 1, outsideWarning+`"nightly" was skipped, .* empties "shop.gz".*`+pipelinesPage+`\n`)
+	})
+
+	t.Run("the README's first line runs once, and cron mails only the job's output", func(t *testing.T) {
+		reconcile.wants(t, 1, "")
+		failedReconcile.wants(t, 1, "disk full\n")
+	})
+
+	t.Run("the README's config file prevents a pause in the local store", func(t *testing.T) {
+		out, err := reconcile.hosts[0].inside("lockrun pause order-reconcile").CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "-b prod") {
+			t.Errorf("pause without a store: %v: %s", err, out)
+		}
 	})
 
 	t.Run("the README's backup survives a skip and a failed dump", func(t *testing.T) {

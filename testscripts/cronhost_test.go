@@ -55,6 +55,7 @@ func newCronHost(t *testing.T, name, home, config string) *cronHost {
 	h := &cronHost{host: newHost(t, "", ""), name: name}
 	h.bash(cronHostFiles, home, releaseBinary(t)).wants(0)
 	testutil.WriteFile(t, h.file("etc/lockrun/config.toml"), config, 0o644)
+	testutil.WriteFile(t, h.file("etc/lockrun/db.pass"), storePassword+"\n", 0o600)
 
 	h.program("sbin/sendmail", `tee -a `+h.file("mail.raw")+` | sed '1,/^$/d' >>`+h.file("mail"))
 	for _, job := range []string{"nightly", "order-reconcile"} {

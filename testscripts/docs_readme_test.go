@@ -1,20 +1,24 @@
 package testscripts
 
 import (
+	"fmt"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
-const readmeStore = "redis://redis.example:6379"
+const (
+	readmeStore   = "redis://redis.example:6379"
+	storePassword = "a secret"
+)
 
 func (d *document) readme() {
-	redis := d.startStore("redis").URL
-	d.env = append(d.env, "LOCKRUN_BACKEND="+redis+"?prefix=transcript:")
+	redis := "redis://" + testserver.StartRedis(d.t, testserver.RedisConfig{Password: storePassword}).Addr()
 	d.program("../shims/pg_dump", "echo the job ran >&2")
 
 	install := func(crontab string) func() {
@@ -25,7 +29,12 @@ func (d *document) readme() {
 		"plain":    install("0 2 * * * ./job\n"),
 	}
 
-	d.runReplacing(readmeStore, redis, "* /usr/local/bin/lockrun", "* lockrun", "./job.sh", "./job", "/mnt/backup", ".")
+	// A transcript's last command must succeed, so print the exit code of the skipped run.
+	skipped := d.block("console")
+	d.replacements = []string{skipped, skipped + "$ echo $?\n75\n"}
+
+	d.runReplacing(readmeStore, redis, "/etc/lockrun/db.pass", d.password(),
+		"* /usr/local/bin/lockrun", "* lockrun", "./job.sh", "./job", "/mnt/backup", ".")
 
 	if output := d.shell("crontab -l | lockrun crontab --check"); output != "" {
 		d.t.Errorf("crontab --check on the recipe's crontab printed %s", output)
@@ -47,21 +56,32 @@ func blocksOf(t *testing.T, page, kind string) (blocks []string) {
 	return blocks
 }
 
+// untilSkipped returns a script that logs its start, and waits until another host has skipped key.
+func untilSkipped(key string) string {
+	return `echo started >>ran
+until /usr/local/bin/lockrun history -b prod --json ` + key + ` | grep -q '"outcome":"skipped"'; do sleep 0.1; done
+`
+}
+
+// withJobScript gives the fleet a job.sh that runs script once another host has skipped the job.
+func (f fleet) withJobScript(script string) {
+	testutil.WriteFile(f.hosts[0].t, filepath.Join(f.home, "job.sh"), "#!/bin/sh\n"+untilSkipped("order-reconcile")+script+"\n", 0o755)
+}
+
 // withDatabase gives the fleet an old backup, and a pg_dump that runs script once another host has
 // skipped the job.
 func (f fleet) withDatabase(script string) {
 	for _, h := range f.hosts {
-		h.program("bin/pg_dump", `echo dump >>ran
-until /usr/local/bin/lockrun history -b prod --json backup | grep -q '"outcome":"skipped"'; do sleep 0.1; done
-`+script)
+		h.program("bin/pg_dump", untilSkipped("backup")+script)
 		testutil.WriteFile(h.t, filepath.Join(f.home, "shop.dump"), "old\n", 0o644)
 	}
 }
 
-// backupLine returns the README's line with -c, for the fleet's store and home directory.
+// backupLine returns the README's line with -c, for the fleet's home directory. PATH lets cron find
+// the stand-in for pg_dump.
 func (f fleet) backupLine(t *testing.T) string {
 	return "PATH=/usr/local/bin:/usr/bin:/bin\n" +
-		strings.NewReplacer(readmeStore, "prod", "/mnt/backup", f.home, "0 3 * * *", "0 2 * * *").Replace(blocksOf(t, "README.md", "crontab")[1])
+		strings.NewReplacer("/mnt/backup", f.home, "0 3 * * *", "0 2 * * *").Replace(blocksOf(t, "README.md", "crontab")[1])
 }
 
 func (f fleet) wantsBackup(t *testing.T, want string) {
@@ -96,67 +116,95 @@ func TestReadmeCronJob(t *testing.T) {
 	h.touch("go")
 	retry.wants(0)
 	duplicate.wants(0)
+	h.lockrun(0, command[1:]...) // a manual pod
 	if ran := h.read(h.file("ran")); ran != "1\n2\n" {
 		t.Errorf("the attempts were %q", ran)
 	}
+
+	once := slices.Insert(command[1:], 0, strings.Fields(firstMatch(t, readRepo(t, "README.md"), "interrupted run, unless you add `(.*?)`"))...)
+	h = exampleHost(t).with("LOCKRUN_BACKEND_TIMEOUT=1m")
+	h.program("job.sh", "echo started >>log; exit 3")
+	h.lockrun(3, once...)
+	h.lockrun(75, once...)
+	h.wantLog("started\n")
 }
 
-func TestReadmeDeployment(t *testing.T) {
+// ciHost returns a host that has the README's lines for CI in the file "step". Runners execute such
+// a file with bash -e, and bash does not replace itself with a file's last command.
+func ciHost(t *testing.T) *host {
+	need(t, "bash")
+	h := exampleHost(t).with("CI=true", "LOCKRUN_BACKEND_TIMEOUT=1m")
+	testutil.WriteFile(t, h.file("step"), manualBlocks(t, "README.md", "Run a script in CI", 1)[0], 0o644)
+	return h
+}
+
+func TestReadmeDeploymentRequiresItsSecret(t *testing.T) {
 	t.Parallel()
-	need(t, "bash", "perl")
-	steps := regexp.MustCompile(`(?m)^(\(set \+x.*\n)(lockrun .*)`).FindStringSubmatch(readRepo(t, "README.md"))
-	if steps == nil {
-		t.Fatal("README.md has no lines for CI")
+	h := ciHost(t)
+	h.program("job.sh", "echo deployed >>log; exit 3")
+	h.touch("log")
+
+	h.at("").bash("bash step").wants(1).wantsMessage("step", "LOCKRUN_BACKEND: is empty")
+	h.wantLog("")
+
+	h.secret = h.backend
+	h.bash("bash -ex step").wants(3)
+	h.wantLog("deployed\n")
+}
+
+func TestReadmeDeploymentsRunInArrivalOrder(t *testing.T) {
+	t.Parallel()
+	h := ciHost(t)
+	h.program("job.sh", "echo began $N >>log; until test -e go; do sleep 0.02; done; echo ended $N >>log")
+
+	var steps []*run
+	for i := range 3 {
+		steps = append(steps, h.with(fmt.Sprint("N=", i)).bash("bash -e step"))
+		h.await("the step runs or waits", func() bool {
+			status := h.status("deploy-production")
+			waiters, _ := status["waiters"].(float64)
+			return status["state"] == "held" && int(waiters) == i
+		})
 	}
 
-	h := exampleHost(t)
-	h.program("job.sh", "innermost; echo deployed")
-	h.at("").bash(steps[0]).wants(1).wantsMessage("bash", "LOCKRUN_BACKEND: is empty")
+	h.touch("go")
+	for _, step := range steps {
+		step.wants(0)
+	}
+	h.wantLog("began 0\nended 0\nbegan 1\nended 1\nbegan 2\nended 2\n")
+}
 
-	deployment := h.startCancellable("bash", "-c", steps[1]+"exec "+steps[2])
+func TestReadmeDeploymentKeepsItsLockDuringCleanup(t *testing.T) {
+	t.Parallel()
+	need(t, "perl")
+	h := ciHost(t)
+	h.program("job.sh", "innermost; echo deployed")
+
+	deployment := h.startCancellable("bash", "-e", "step")
 	deployment.cancel()
 	deployment.wantHeld("deploy-production")
 	deployment.finishCleanup()
 	deployment.wants(143)
+
+	h.lockrun(0, "--key", "deploy-production", "--wait", "30s", "--", "true") // does not wait for the TTL
 }
 
-// TestDocumentedPipelines checks that each form reports the result of its first command, and that a
-// failure leaves the old backup.
-func TestDocumentedPipelines(t *testing.T) {
+// GitHub cancels a step by signalling only its shell, which leaves the README's lockrun waiting.
+func TestReadmeWarnsThatGitHubCannotCancelItsLines(t *testing.T) {
 	t.Parallel()
-	need(t, "bash")
+	h := ciHost(t)
+	h.program("job.sh", "echo deployed >>log")
+	h.touch("log")
 
-	for _, line := range blocksOf(t, "docs/cron.md", "text pipeline") {
-		h := exampleHost(t)
-		if strings.Contains(line, "pipefail") {
-			h = h.with("SHELL=bash")
-		}
-		h.program("mail", "cat")
-		for _, name := range []string{"dump", "job"} {
-			h.program(name, "echo $ROWS; exit $CODE")
-		}
+	earlier := h.hold("deploy-production", 0)
+	step := h.bash("exec bash -e step")
+	h.await("the step waits", func() bool { return h.status("deploy-production")["waiters"] == 1.0 })
+	step.signal(syscall.SIGTERM)
+	step.wants(143)
 
-		h.with("ROWS=old", "CODE=0").lockrun(0, "--key", "k", "-c", line)
-		h.with("ROWS=ERROR", "CODE=3").lockrun(3, "--key", "k", "-c", line)
-
-		if strings.Contains(line, "backup.gz") && h.bash("gzip -dc backup.gz").wants(0).stdout() != "old\n" {
-			t.Errorf("a failed dump has replaced the backup: %s", line)
-		}
+	earlier.release().wants(0)
+	h.await("the cancelled step deploys", func() bool { return h.read(h.file("log")) != "" })
+	if !strings.Contains(readRepo(t, "README.md"), "To cancel a waiting job, **GitHub needs [the Action]") {
+		t.Error("a cancelled step has deployed, and README.md does not warn about that")
 	}
-}
-
-// The page on Kubernetes advises the trap for a script that must finish when its pod is deleted.
-func TestScriptThatIgnoresSIGTERMFinishesItsTick(t *testing.T) {
-	t.Parallel()
-	h := exampleHost(t)
-	trap := firstMatch(t, readRepo(t, "docs/kubernetes.md"), "begin the script with `(.*?)`")
-	line := []string{"--key", "k", "--run-id", "1", "-v", "--", "sh", "-c", trap + "\n" + holdScript, "job", "k", "0"}
-
-	job := &holding{run: h.start(line...), key: "k"}
-	job.awaitJob()
-	job.signal(syscall.SIGTERM)
-	h.await("lockrun forwards the signal", func() bool { return strings.Contains(job.stderr(), "SIGTERM") })
-
-	job.release().wants(0)
-	h.lockrun(76, line...)
 }

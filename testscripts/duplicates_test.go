@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// TestFlushedRedis clears the store under three jobs with the README's options. Another host starts
-// two of them again.
+// TestFlushedRedis clears the store under three jobs with a long TTL. Another host starts two
+// of them again.
 func TestFlushedRedis(t *testing.T) {
 	t.Parallel()
 	redis := testserver.StartRedis(t, testserver.RedisConfig{})

@@ -84,7 +84,7 @@ func TestCancelledDeployment(t *testing.T) {
 				h.program(script, "innermost; echo deployed")
 			}
 
-			deployment := h.startCancellable("bash", "-c", "exec "+line)
+			deployment := h.startCancellable("bash", "-c", line)
 			deployment.cancel()
 			deployment.wantHeld(key)
 			deployment.finishCleanup()

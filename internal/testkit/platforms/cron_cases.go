@@ -58,12 +58,11 @@ func exampleCrontab(t *trial, start cron) {
 	wantEachTickOnce(t, hosts)
 }
 
-// readmeCrontab changes only the store and the schedule of the README's line. The case is not for
+// readmeCrontab changes only the schedule of the README's line. The case is not for
 // supercronic, which logs the exit code of a skipped run as an error.
 func readmeCrontab(t *trial, start cron) {
 	const daily, everyMinute = "0 2 * * *", "* * * * *"
-	line := edited(documented("README.md", "(?s)```crontab\n(.*?)```"),
-		"redis://redis.example:6379", t.store(), daily, everyMinute, daily, everyMinute)
+	line := edited(documented("README.md", "(?s)```crontab\n(.*?)```"), daily, everyMinute, daily, everyMinute)
 
 	var hosts []*host
 	for _, name := range []string{"a", "b"} {

@@ -29,7 +29,7 @@ var recipes = []recipe{
 	{source: "README.md", linePrefixes: []string{"lockrun crontab --adopt"}, converts: true, sturdy: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour}},
 	{source: "README.md", linePrefixes: []string{"/usr/local/bin/lockrun -b "},
-		line: Run{Schedule: nightlyAtTwo, TTL: 45 * time.Minute, Standby: 2 * time.Hour}},
+		line: Run{Schedule: nightlyAtTwo, TTL: 10 * time.Minute}},
 	{converts: true, // without any option
 		line: Run{Wait: 30 * time.Second, Standby: 30 * time.Second}},
 	{source: "examples/ansible/jobs.cron", linePrefixes: []string{"lockrun: defaults", "lockrun: --key invoices"}, converts: true, sturdy: true,

@@ -1,6 +1,7 @@
 package testscripts
 
 import (
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -157,6 +158,74 @@ func TestAdoptRecipeIsConsistent(t *testing.T) {
 	for _, option := range regexp.MustCompile(`--\S+ \S+`).FindAllString(defaults+payment, -1) {
 		if !strings.Contains(shortHelp, option) {
 			t.Errorf("lockrun help lacks %s", option)
+		}
+	}
+}
+
+// TestDocumentedPipelines checks that each form reports the result of its first command, and that a
+// failure leaves the old backup.
+func TestDocumentedPipelines(t *testing.T) {
+	t.Parallel()
+	need(t, "bash")
+
+	for _, line := range blocksOf(t, "docs/cron.md", "text pipeline") {
+		h := exampleHost(t)
+		if strings.Contains(line, "pipefail") {
+			h = h.with("SHELL=bash")
+		}
+		h.program("mail", "cat")
+		for _, name := range []string{"dump", "job"} {
+			h.program(name, "echo $ROWS; exit $CODE")
+		}
+
+		h.with("ROWS=old", "CODE=0").lockrun(0, "--key", "k", "-c", line)
+		h.with("ROWS=ERROR", "CODE=3").lockrun(3, "--key", "k", "-c", line)
+
+		if strings.Contains(line, "backup.gz") && h.bash("gzip -dc backup.gz").wants(0).stdout() != "old\n" {
+			t.Errorf("a failed dump has replaced the backup: %s", line)
+		}
+	}
+}
+
+// The stand-in for mail accepts no options, because their meanings differ between implementations.
+func TestDocumentedAlertMailsOnlyErrors(t *testing.T) {
+	t.Parallel()
+	line := firstMatch(t, strings.Join(blocksOf(t, "docs/cron.md", "text pipeline"), ""), `(?m)^(.*\bmail\b.*)$`)
+
+	h := exampleHost(t)
+	h.program("mail", `test "$*" = ops || exit 64; { echo "To: $1"; cat; } >>log`)
+	h.program("job", `echo working; echo "$LAST"; exit $CODE`)
+	h.touch("log")
+
+	for _, code := range []int{0, 3} {
+		job := h.with(fmt.Sprint("CODE=", code))
+
+		job.with("LAST=ERROR 42").lockrun(code, "--key", "k", "-c", line).silent()
+		h.wantLog("To: ops\nERROR 42\n")
+
+		job.with("LAST=finished").lockrun(code, "--key", "k", "-c", line).silent()
+		h.wantLog("")
+	}
+}
+
+// A skipped run does not warn about these commands, so the manual refers to crontab --check.
+func TestCheckFindsDocumentedDestructiveFilters(t *testing.T) {
+	t.Parallel()
+	need(t, "dash")
+	h := skippingHost(t)
+	h.program("psql", "cat")
+
+	filters := regexp.MustCompile("`(\\| (?:sort|psql) .*?)`").FindAllStringSubmatch(readRepo(t, "docs/cron.md"), -1)
+	if len(filters) != 2 {
+		t.Fatalf("docs/cron.md names the filters %q", filters)
+	}
+
+	for _, filter := range filters {
+		h.shellLine("dash", "lockrun -k k -- job "+filter[1]).silent()
+
+		testutil.WriteFile(t, h.file("crontab.txt"), "@daily lockrun -b "+readmeStore+" -k k --schedule @daily -- job "+filter[1]+"\n", 0o644)
+		if got := h.lockrun(1, "crontab", "--check", "crontab.txt").stdout(); !strings.Contains(got, pipelinesPage) {
+			t.Errorf("%s: %s", filter[1], got)
 		}
 	}
 }

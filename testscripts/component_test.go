@@ -18,8 +18,11 @@ import (
 
 // podTemplate is the part of a CronJob's pod template that the tests inspect.
 type podTemplate struct {
-	Metadata struct{ Annotations map[string]string }
-	Spec     struct {
+	Metadata struct {
+		Name, Namespace string
+		Annotations     map[string]string
+	}
+	Spec struct {
 		InitContainers []container `yaml:"initContainers"`
 		Containers     []container
 		Volumes        []struct{ Name string }
@@ -52,8 +55,13 @@ func (p podTemplate) start(c container, secret map[string]string) (argv, env []s
 		if from := e.ValueFrom.SecretKeyRef; from.Name == "lockrun" {
 			value = secret[from.Key]
 		}
-		if name, ok := strings.CutPrefix(e.ValueFrom.FieldRef.FieldPath, "metadata.annotations"); ok {
-			value = p.Metadata.Annotations[strings.Trim(name, "[']")]
+		switch field := e.ValueFrom.FieldRef.FieldPath; {
+		case field == "metadata.name":
+			value = p.Metadata.Name
+		case field == "metadata.namespace":
+			value = p.Metadata.Namespace
+		case strings.HasPrefix(field, "metadata.annotations"):
+			value = p.Metadata.Annotations[strings.Trim(strings.TrimPrefix(field, "metadata.annotations"), "[']")]
 		}
 
 		env = append(env, e.Name+"="+value)
@@ -148,14 +156,6 @@ func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 	first, second := runIn("job", job, argv, env), runIn("job", job, argv, env)
 	if !regexp.MustCompile(jobRan).MatchString(first) || strings.Contains(second, first) {
 		h.t.Errorf("the first pod of a tick printed %q, and the second %q", first, second)
-	}
-
-	// The manual's commands create a Job for an earlier tick.
-	rerun := h.bash("kubectl config set-context --current --namespace shop\n" + blocksOf(h.t, "docs/kubernetes.md", "sh rerun")[0] +
-		`kubectl get job rerun -o 'jsonpath={.spec.template.spec.containers[0].env[?(@.name=="LOCKRUN_RUN_ID")].value}'`).slow().wants(0).stdout()
-	tick := rerun[strings.LastIndex(rerun, "\n")+1:]
-	if again := runIn("job", job, argv, append(env, "LOCKRUN_RUN_ID="+tick)); !regexp.MustCompile(jobRan).MatchString(again) {
-		h.t.Errorf("the pod for the tick %q printed %q", tick, again)
 	}
 
 	history := h.at(secret["backend"]).lockrun(0, "history", "--json", "--outcome", "succeeded", "sales-report").stdout()

@@ -9,8 +9,8 @@
 #   1. Replace order-reconcile with your job's name throughout.
 #   2. Replace both schedules and the image. The Dockerfile here builds an image with the job and lockrun.
 #
-# Once the night's run has succeeded, a manual Job does nothing. To force a rerun, set the environment variable
-# LOCKRUN_RERUN=true in that Job.
+# Once the night's run has succeeded, a manual Job does nothing. To force a rerun, see "Run a tick again" in
+# docs/kubernetes.md.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -185,7 +185,8 @@ func (q *Store) union(ctx context.Context, list func(ctx context.Context, i int)
 }
 
 // Delete implements [backends.Store]. A document may reappear if an unresponsive member misses the
-// deletion, which is harmless because only obsolete documents are deleted.
+// deletion. A waiter's queue entry that reappears blocks other runs until it expires, like the
+// entry of a waiter that was killed.
 func (q *Store) Delete(ctx context.Context, names ...string) error {
 	done, err := each(ctx, q, q.all, func(ctx context.Context, i int) (bool, error) { return true, q.stores[i].Delete(ctx, names...) })
 	if err != nil {

@@ -10,6 +10,8 @@ var kubernetesCases = []testCase{
 	{"cronjob.yaml: a deleted pod shuts down before its successor starts", deletedJobPod},
 	{"cronjob.yaml: a pod repeats its release after a short outage", func(t *trial) { podAfterOutage(t) }},
 	{"cronjob.yaml: a pod's script repeats its release after a short outage", scriptAfterOutage},
+	{"cronjob.yaml: a payment whose schedule is edited as the manual advises runs once", editedScheduleWithDeadline},
+	{"cronjob.yaml: a payment whose schedule is edited without a deadline runs twice", editedScheduleWithoutDeadline},
 	{"deployment.yaml: a deleted pod hands over", deletedServicePod},
 	{"deployment.yaml: a killed container is not Ready while it waits for its own lease", killedServiceContainer},
 	{"serve.yaml: other pods can read the metrics, but not job output", servesThePage},

@@ -95,3 +95,47 @@ func TestAnAppliedChangeDrawsNoWarning(t *testing.T) {
 	c.at("16 12:00:00").move(afterMove, beforeMove)
 	c.at("17 06:00:01").start(beforeMove, "").want(t, 0)
 }
+
+func TestAMoveOnEveryHostDrawsNoWarning(t *testing.T) {
+	for _, options := range []string{"", "--attempts 1", "--with db"} {
+		for _, hasRunBefore := range []bool{false, true} {
+			c, onA, onB := newCalendar(t), "--about pay --holder a "+options, "--about pay --holder b "+options
+			if hasRunBefore {
+				c.at("07 06:00:01").start(beforeMove, onA).want(t, 0)
+			}
+			c.at("08 06:00:01").start(beforeMove, onB).want(t, 0)
+			c.at("08 12:00:00").move(beforeMove, afterMove)
+			c.at("08 12:01:00").move(beforeMove, afterMove)
+
+			c.at("09 03:00:01").start(afterMove, onA).wantDays(t, "09 ").want(t, 0)
+			c.at("10 03:00:01").start(afterMove, onB).wantDays(t, "10 ").want(t, 0)
+		}
+	}
+}
+
+func TestAHostThatKeepsTheOldScheduleIsReportedByTheNextRun(t *testing.T) {
+	const onA, onB = "--about pay --holder a", "--about pay --holder b"
+
+	c := newCalendar(t)
+	c.at("07 06:00:01").start(beforeMove, onA).want(t, 0)
+	c.at("08 06:00:01").start(beforeMove, onB).want(t, 0)
+	c.at("08 12:00:00").move(beforeMove, afterMove)
+	c.at("09 03:00:01").start(afterMove, onA).wantDays(t, "09 ")
+	c.at("09 06:00:01").start(beforeMove, onB).want(t, 0, "is scheduled on a .* may run on both schedules")
+	c.at("10 03:00:01").start(afterMove, onA).want(t, 0, "still runs on b .* runs on both schedules")
+
+	// If the old time comes first, its run supersedes the expectation, so the warning is not delayed.
+	c = newCalendar(t)
+	c.at("08 03:00:01").start(afterMove, onA).want(t, 0)
+	c.at("08 12:00:00").move(afterMove, beforeMove)
+	c.at("09 03:00:01").start(afterMove, onB).want(t, 0)
+	c.at("09 06:00:01").start(beforeMove, onA).want(t, 0, "still runs on b .* runs on both schedules")
+}
+
+// A forced change records no move, so nothing keeps the two times apart.
+func TestAForcedChangeOfAJobWithAttemptsStillWarns(t *testing.T) {
+	c := newCalendar(t)
+	c.at("08 06:00:01").start(beforeMove, "--attempts 1 --about pay --holder b").want(t, 0)
+	c.at("08 12:00:00").change(beforeMove, afterMove, false)
+	c.at("09 03:00:01").start(afterMove, "--attempts 1 --about pay --holder a").want(t, 0, "may run on both schedules")
+}

@@ -145,7 +145,9 @@ type Grant struct {
 	Drift      time.Duration // margin for clock drift, which the holder must subtract from TTL
 	Takeover   bool          // the previous lease expired, or its holder died, without a release
 
-	OtherSchedule bool // the key's previous scheduled run used a different schedule
+	// OtherSchedule is true if the key's previous scheduled run used a different schedule, unless
+	// "lockrun crontab --apply" has since announced the change.
+	OtherSchedule bool
 
 	// Uncounted is the first tick since this schedule's last run that may have been missed but is
 	// not tracked, because the key was being used with another schedule or with none. It is zero if

@@ -33,7 +33,7 @@ type holder struct {
 	runs    []*backends.Record
 	slow    []*backends.Record // the runs in progress that are slow
 	running []string           // names of the running jobs
-	jobs    []*Job             // the job of each run
+	jobs    []*Job             // the job of each run, and those in which the host is silent
 }
 
 // hostRows returns the rows of the overview by host. If there are many holders, the least active
@@ -66,12 +66,20 @@ func hostRows(v *View, w Window, find search, showAll bool) (rows []HostRow) {
 }
 
 func holdersIn(v *View, w Window) (_ []*holder, runs int) {
-	byName := map[string]*holder{}
+	byName, silentIn := map[string]*holder{}, map[string][]*holder{}
 	for name, m := range v.fleet {
 		byName[name] = &holder{name: name, member: m}
+		for _, key := range m.SilentIn {
+			job, _ := v.groups.jobOf(key)
+			silentIn[job] = append(silentIn[job], byName[name])
+		}
 	}
 
 	for _, j := range v.Jobs {
+		for _, h := range slices.Compact(silentIn[j.Key]) { // a group can have many such keys
+			h.jobs = append(h.jobs, j)
+		}
+
 		for _, r := range slices.Concat(j.Runs, j.Held) {
 			if !r.EndedAt.After(w.From) || health.IsMark(r) { // a done-mark's holder is an operator
 				continue

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -45,6 +46,17 @@ func TestSilentAndDrainedHostsAreShown(t *testing.T) {
 		wants(t, "the overview", text(body("/")), "k is healthy, 1 host is silent Silent: web-2. Drained: web-3.")
 		wants(t, "the hosts", text(body("/?by=host")), "web-2 No longer trying to run k Last seen at 00:03", "web-3 Drained by maria Since 00:03: new disks")
 		wants(t, "the job", text(body("/job?key=k")), "Hosts: web-1, web-2 (silent), web-3 (drained).")
+
+		// Only web-1 has ever won the job.
+		grouped := o
+		grouped.Groups = []string{"k"}
+		for _, h := range []http.Handler{h, New(t.Context(), grouped)} {
+			for query, want := range map[string]string{"k": "web-2 web-1", "other": ""} {
+				if got := strings.Join(rowNames(get(t, h, "/?by=host&q="+query).Body.String()), " "); got != want {
+					t.Errorf("%q finds the hosts %q, want %q", query, got, want)
+				}
+			}
+		}
 
 		var once strings.Builder
 		if err := WriteMetrics(t.Context(), o, &once); err != nil {

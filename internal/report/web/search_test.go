@@ -9,9 +9,16 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
+// rowNames returns the names of the jobs or hosts that an overview lists.
+func rowNames(page string) (names []string) {
+	for _, m := range regexp.MustCompile(`<th scope="row">.*?<[ab] [^>]*>([^<]*)`).FindAllStringSubmatch(page, -1) {
+		names = append(names, m[1])
+	}
+	return names
+}
+
 func TestSearch(t *testing.T) {
 	h := New(t.Context(), optionsFor(newShop(morning)))
-	rowName := regexp.MustCompile(`<th scope="row">.*?<[ab] [^>]*>([^<]*)`)
 
 	for _, c := range []struct{ by, query, want string }{
 		{"", " Backup\t", "backup"},
@@ -37,10 +44,7 @@ func TestSearch(t *testing.T) {
 		{"host", "running", "jobs-7d9f4-x2klp web-1 web-2 worker-1 worker-2"},
 		{"host", "failed", "web-1 worker-1"},
 	} {
-		var names []string
-		for _, m := range rowName.FindAllStringSubmatch(get(t, h, "/?by="+c.by+"&q="+url.QueryEscape(c.query)).Body.String(), -1) {
-			names = append(names, m[1])
-		}
+		names := rowNames(get(t, h, "/?by="+c.by+"&q="+url.QueryEscape(c.query)).Body.String())
 		if got := strings.Join(names, " "); got != c.want {
 			t.Errorf("%q finds %q, want %q", c.query, got, c.want)
 		}

@@ -40,6 +40,26 @@ func TestOutputIsShownAsPlainText(t *testing.T) {
 	}
 }
 
+func TestOutputWithoutAVisibleCharacterIsDescribed(t *testing.T) {
+	for output, isVisible := range map[string]bool{
+		"\n": false, " \t\r\n\n": false, "\x1b[2J\x1b[0m": false, "\a\u00a0\u200b\n": false, "x\b ": false,
+		"\n.\n": true, "\x1b[31m\xff": true, "\ue0b0": true,
+	} {
+		_, job, run := pagesWithOutput(t, output)
+		withPayments(t, func(p payments) {
+			p.crash(output)
+			unresolved := p.html("")
+			p.start(output)
+
+			for name, page := range map[string]string{"job": job, "run": run, "unresolved": unresolved, "live": p.html("")} {
+				if strings.Contains(page, `<pre class="output">`) != isVisible || strings.Contains(page, "no visible characters") == isVisible {
+					p.t.Errorf("%q is wrongly shown on the %s page:\n%s", output, name, text(page))
+				}
+			}
+		})
+	}
+}
+
 func TestAnExcerptLinksToTheRest(t *testing.T) {
 	if _, job, _ := pagesWithOutput(t, strings.Repeat("line\n", 8)); strings.Contains(job, "excerpt") {
 		t.Errorf("complete output is called an excerpt:\n%s", job)

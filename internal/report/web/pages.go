@@ -73,6 +73,7 @@ func functions(advise terminal.Adviser) template.FuncMap {
 		"logs":             advise.Logs,
 		"choicesToResolve": func(r UnresolvedRun) []terminal.Choice { return choicesToResolve(advise, r) },
 		"choicesToResume":  func(p *Page) []terminal.Choice { return choicesToResume(advise, p) },
+		"isVisible":        isVisible,
 		"row": func(w Window, j *Job) any {
 			return struct {
 				W Window

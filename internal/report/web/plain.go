@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
@@ -58,6 +59,11 @@ func applyBackspaces(line string) string {
 		cursor++
 	}
 	return string(shown)
+}
+
+// isVisible reports whether text has anything but whitespace, control and format characters.
+func isVisible(text string) bool {
+	return strings.ContainsFunc(text, func(r rune) bool { return !unicode.In(r, unicode.White_Space, unicode.Cc, unicode.Cf) })
 }
 
 // summaryOf returns the most informative line of a job's output.

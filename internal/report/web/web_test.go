@@ -85,7 +85,7 @@ func TestPagesDescribeProblems(t *testing.T) {
 		"lockrun retry supplier-invoices --run-id 2026-12-17T06:00:00Z Run this")
 	run := text(get(t, h, "/"+newestRun(t, job)).Body.String())
 	wants(t, "the run", run, "supplier-invoices failed with exit code 2 Fetches and books the invoices of all suppliers At 06:45 on web-1, after 17 min.", "WARN supplier 88121: answer 503, asking again in 30s",
-		"Previous run, 06:00", "Exit code 2 Attempt 2", "Other jobs on web-1")
+		"Previous run, 06:00", "Exit code 2 Attempt 2", "Other jobs on the same host")
 	for _, path := range []string{"/job?key=nosuch", "/run?key=backup&at=now", "/nosuch"} {
 		if w := get(t, h, path); w.Code != 404 || !strings.Contains(w.Body.String(), "Show all jobs") {
 			t.Errorf("%s: got %d %s, want the 404 page", path, w.Code, w.Body)

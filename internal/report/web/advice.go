@@ -45,6 +45,10 @@ func choicesToResume(advise terminal.Adviser, p *Page) []terminal.Choice {
 		pauses = slices.DeleteFunc(slices.Clone(j.inForce[j.worstKey]), isNarrower)
 	}
 
+	return resumeKey(advise, p, key, pauses)
+}
+
+func resumeKey(advise terminal.Adviser, p *Page, key string, pauses []core.PauseRule) []terminal.Choice {
 	return advise.ChoicesToResume(key, pauses, func(r core.PauseRule) string { return describePause(r, p.At) })
 }
 

@@ -33,7 +33,8 @@ func (g groups) jobOf(key string) (name string, grouped bool) {
 // group summarizes the keys of a grouped job. It is zero for an ordinary job.
 type group struct {
 	keys, troubled int
-	members        []string // the keys, for the search
+	members        []string // the keys, in order
+	memberStates   []*Job   // for the search, one stand-in per combination of health and last outcome
 	expected       int      // the keys that have yet to run and are not paused
 	worstKey       string   // the key whose verdict represents the group
 }
@@ -47,6 +48,7 @@ var urgency = []health.Health{health.Unknown, health.Paused, health.OK, health.S
 func (j *Job) addToGroup(e *core.Entry, v health.Verdict) {
 	j.keys++
 	j.members = append(j.members, e.Key)
+	j.addMemberState(v)
 	if !v.Health.Good() {
 		j.troubled++
 	}
@@ -75,6 +77,41 @@ func (j *Job) addToGroup(e *core.Entry, v health.Verdict) {
 	if e.States[0].State == backends.Held {
 		j.states = append(j.states, e.States...)
 	}
+}
+
+func (g *group) addMemberState(v health.Verdict) {
+	isSame := func(m *Job) bool {
+		return m.Health == v.Health && (m.Last == nil) == (v.Last == nil) && (m.Last == nil || m.Last.Outcome == v.Last.Outcome)
+	}
+	if slices.ContainsFunc(g.memberStates, isSame) {
+		return
+	}
+
+	m := &Job{Verdict: health.Verdict{Health: v.Health}}
+	if v.Last != nil {
+		m.Last = &backends.Record{Outcome: v.Last.Outcome}
+	}
+	m.State = m.state()
+	g.memberStates = append(g.memberStates, m)
+}
+
+// PausesInForce returns the current pauses of each paused key.
+func (j *Job) PausesInForce() map[string][]core.PauseRule { return j.inForce }
+
+// PausedMembers returns a group's paused keys, beginning with the one in the parameter "member". It
+// returns at most ten unless the request has the parameter "all".
+func (p *Page) PausedMembers() (keys []string) {
+	j, selected, all := p.Job, p.Query.Get("member"), p.Query.Get("all") != ""
+	if j.keys > 0 && j.inForce[selected] != nil {
+		keys = append(keys, selected)
+	}
+
+	for i := 0; i < len(j.members) && (all || len(keys) < 10); i++ {
+		if key := j.members[i]; j.inForce[key] != nil && key != selected {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 // describeGroup sets the summary and detail of a grouped job, and its states for /api/status.

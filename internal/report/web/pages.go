@@ -73,6 +73,8 @@ func functions(advise terminal.Adviser) template.FuncMap {
 		"logs":             advise.Logs,
 		"choicesToResolve": func(r UnresolvedRun) []terminal.Choice { return choicesToResolve(advise, r) },
 		"choicesToResume":  func(p *Page) []terminal.Choice { return choicesToResume(advise, p) },
+		"choicesForMember": func(p *Page, key string) []terminal.Choice { return resumeKey(advise, p, key, p.Job.inForce[key]) },
+		"describePause":    describePause,
 		"isVisible":        isVisible,
 		"row": func(w Window, j *Job) any {
 			return struct {

@@ -24,7 +24,7 @@ func (s search) startsWordOf(text string) bool {
 }
 
 // matchesJob reports whether s is part of one of the job's keys, its description or the id of an
-// unresolved run, or describes the job's condition.
+// unresolved run, or describes the condition of the job or of one of its keys.
 func (s search) matchesJob(j *Job) bool {
 	if s == "" || s.isPartOf(j.Key+"\n"+j.About) || slices.ContainsFunc(j.members, s.isPartOf) {
 		return true
@@ -32,7 +32,7 @@ func (s search) matchesJob(j *Job) bool {
 
 	// These names must match in full, because the page does not show all of them.
 	isState := func(x backends.State) bool { return string(s) == string(x.State) }
-	if string(s) == string(j.Health) || slices.ContainsFunc(j.states, isState) {
+	if string(s) == string(j.Health) || slices.ContainsFunc(j.states, isState) || slices.ContainsFunc(j.memberStates, s.matchesJob) {
 		return true
 	}
 
@@ -73,7 +73,7 @@ func (j *Job) conditions() (all []string) {
 }
 
 // matchesHost reports whether s is part of the holder's name, names its state, or matches a job that
-// the holder ran.
+// the holder ran or no longer requests.
 func (s search) matchesHost(h *holder) bool {
 	if s == "running" { // one of the holder's jobs may be running on another host
 		return h.running != nil || s.isPartOf(h.name)

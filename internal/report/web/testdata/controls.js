@@ -72,6 +72,19 @@ run({
       await page.getByRole('searchbox').fill(text);
       await lists(page, want);
     }
+
+    await site.change('fail', 'tenants/acme');
+    await lists(page, 'tenants/*,report,k');
+    assert.equal(await page.getByRole('searchbox').inputValue(), 'fail');
+  },
+
+  async resumeAMemberWithoutJavaScript(site) {
+    await site.awaitPoll(await site.do('pause', 'tenants/acme'));
+    const page = await site.context.browser().newPage({javaScriptEnabled: false});
+    await page.goto(site.url + 'job?key=tenants/*');
+    await page.getByRole('link', {name: 'tenants/acme'}).click();
+    await page.getByText('lockrun resume tenants/acme').waitFor();
+    await page.close();
   },
 
   async hiddenJobs(site) {

@@ -210,6 +210,26 @@ run({
     await isKept();
   },
 
+  async startsInvisibly(site) {
+    for (const [action, argument] of [['end-run', 'succeeded'], ['start-run'], ['print-text', '\x1b[2J\n']]) await site.awaitPoll(await site.do(action, argument));
+    const page = await open(site);
+    assert.match(await box(page).innerText(), /no visible characters/);
+    await site.change('print-text', 'first words\n');
+    await showsLast(page, 'first words');
+    assert.doesNotMatch(await box(page).innerText(), /no visible characters/);
+  },
+
+  async pausedMemberAppearsAbove(site) {
+    await site.awaitPoll(await site.do('fail', 'tenants/acme'));
+    const page = await open(site, 'job?key=tenants/*', {width: 390, height: 3000});
+    await drag(page, 'gave up', 'gave up');
+    await page.mouse.up();
+    const isKept = await remember(page, 'gave up');
+    await site.change('pause', 'tenants/globex');
+    await page.getByRole('link', {name: 'tenants/globex'}).waitFor();
+    await isKept();
+  },
+
   async runPage(site) {
     await site.awaitPoll(await site.do('end-run', 'succeeded'));
     const page = await open(site);

@@ -60,15 +60,37 @@ func (w *world) moveExemptions(r, earlier *run) []exemption {
 		exemptIf(own.hasNearer(earlierTick, tick) || other.hasNearer(tick, earlierTick), overHalfAPeriod),
 	}
 
-	var schedules []string
+	var introductions []*install // the first Install of each schedule
 	for _, i := range w.installs {
-		if i.At < r.life.to && i.To != "" && !slices.Contains(schedules, i.To) {
-			movesByNewLine := i.From == "" && schedules != nil
-			exemptions = append(exemptions, exemptIf(movesByNewLine && !w.continuesLastJob(i), otherDescription))
-			schedules = append(schedules, i.To)
+		isKnown := slices.ContainsFunc(introductions, func(o *install) bool { return o.To == i.To })
+		if i.At < r.life.to && i.To != "" && !isKnown {
+			introductions = append(introductions, i)
 		}
 	}
-	return append(exemptions, exemptIf(len(schedules) > 4, fifthSchedule))
+
+	// A new line that is no move cannot separate its own schedule from those that follow it.
+	older := slices.IndexFunc(introductions, func(i *install) bool { return i.To == r.Schedule || i.To == earlier.Schedule })
+	for _, i := range introductions[older+1:] {
+		exemptions = append(exemptions, exemptIf(i.From == "" && !w.continuesLastJob(i), otherDescription))
+	}
+	return append(exemptions, exemptIf(w.involvesOldSchedule(r, earlier, introductions), fifthSchedule))
+}
+
+// involvesOldSchedule reports whether r or earlier has a schedule from before the newest four, or a
+// host has changed its line from or to such a schedule, which can displace or replace those four.
+func (w *world) involvesOldSchedule(r, earlier *run, introductions []*install) bool {
+	n := len(introductions) - 4
+	if n <= 0 {
+		return false
+	}
+
+	isOld := func(schedule string) bool {
+		return slices.ContainsFunc(introductions[:n], func(i *install) bool { return i.To == schedule })
+	}
+	recent := span{introductions[n+1].At, r.life.to} // since the first two of the four have existed
+	revives := func(i *install) bool { return recent.has(i.At) && i.From != i.To && (isOld(i.From) || isOld(i.To)) }
+
+	return isOld(r.Schedule) || isOld(earlier.Schedule) || slices.ContainsFunc(w.installs, revives)
 }
 
 // continuesLastJob reports whether i has the description of the job that ended last before it, and

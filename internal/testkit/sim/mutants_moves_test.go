@@ -13,6 +13,7 @@ var moveMutants = []mutant{
 	{"moves: a new command ends a move", PeriodOnce, inState, `|| «(hasNewTime && !isNewest())»`, `(!isNewest() && hasNewTime) || ` + hasNewCommand},
 	{"moves: a new host with the old file ends a move", PeriodOnce, inState, `hasNewTime := «len(job.Previous) > 0»`, `true`},
 	{"moves: a new line is no move", PeriodOnce, inState, `«last == nil» || last.About`, `true`},
+	{"moves: a fifth schedule is never recorded", PeriodOnce, inState, `all = «append(all, from, to)»`, `append(slices.Clone(all), from, to)[:min(len(all)+2, maxRemembered)]`},
 	{"moves: yearly ticks are never twins", PeriodOnce, inSchedule, `«period == NoPeriod» ||`, `period == NoPeriod || period == Year`},
 	{"moves: schedules with a common tick have no twins", PeriodOnce, inSchedule, `a.Count(first, last) != b.Count(first, last)`, `true`},
 

@@ -48,6 +48,24 @@ var moveScenarios = []scenario{
 			payment(2, "b", dailyAt6, "pay"),
 		)},
 
+	{"a move to a fifth schedule is remembered", "succeeded done",
+		oneFile(dailyAt6,
+			apply(18*time.Hour, "a", dailyAt6, dailyAt3, "pay"),
+			apply(19*time.Hour, "a", dailyAt3, dailyAt23, "pay"),
+			apply(20*time.Hour, "a", dailyAt23, dailyAt9, "pay"),
+			payment(1, "a", dailyAt9, "pay"),
+			apply(day+10*time.Hour, "a", dailyAt9, dailyAt14, "pay"),
+			payment(1, "a", dailyAt14, "pay"),
+		)},
+
+	{"a job moves after a new line that was no move", "succeeded done",
+		oneFile(dailyAt6,
+			apply(20*time.Hour, "c", "", dailyAt9, "pay v2"),
+			payment(1, "c", dailyAt9, "pay v2"),
+			apply(day+10*time.Hour, "c", dailyAt9, dailyAt14, "pay v2"),
+			payment(1, "c", dailyAt14, "pay v2"),
+		)},
+
 	{"a new line without --attempts is no move", "succeeded succeeded succeeded",
 		Plan{Moves: true, Steps: []Step{
 			payment(1, "a", dailyAt6, "pay"),

@@ -251,11 +251,14 @@ func (m moves) checkSkip(i *install, results []transition, last *run) {
 	next, skipped := scheduledTick{i.To, calendarOf(i.To).next(i.At)}, i.preview[defaultKey].Skipped
 
 	var twinSucceeded answer
+	var sureTwins []*run
 	for _, o := range m.runs {
 		joins := func(t transition) bool { return t.joins(next, o.tick()) }
 		mayJoin := func(t transition) bool { return t.hasTwinAt(next, o.tick().at) }
 
-		twinSucceeded.surely = twinSucceeded.surely || (o.succeededBefore(i.life.from) && every(results, joins))
+		if o.succeededBefore(i.life.from) && every(results, joins) {
+			twinSucceeded.surely, sureTwins = true, append(sureTwins, o)
+		}
 		twinSucceeded.maybe = twinSucceeded.maybe || (m.countsAsSuccess(o, i.life.to) && slices.ContainsFunc(results, mayJoin))
 	}
 
@@ -268,8 +271,15 @@ func (m moves) checkSkip(i *install, results []transition, last *run) {
 	case !skipped.IsZero():
 		m.reachAll(map[string]bool{"--apply skips a second start": true, "a new line's start is skipped": i.From == ""})
 	case twinSucceeded.surely && last.outcome == backends.Succeeded:
-		m.violate(TruePreview, "%s does not skip %s, although its twin has succeeded", i.name, nameOf(next.at))
+		exemptions := []exemption{exemptIf(every(sureTwins, m.rerunsOtherSchedule), sharedTick)}
+		m.violateUnless(exemptions, TruePreview, "%s does not skip %s, although its twin has succeeded", i.name, nameOf(next.at))
 	case twinSucceeded.surely:
 		m.reach("moves: a failure keeps --apply from skipping")
 	}
+}
+
+// rerunsOtherSchedule reports whether r reran a tick that had succeeded on another schedule.
+func (m moves) rerunsOtherSchedule(r *run) bool {
+	isFirst := func(o *run) bool { return o.sameRun(r) && o.Schedule != r.Schedule && o.succeededBefore(r.grantedAt) }
+	return r.Rerun && slices.ContainsFunc(m.runs, isFirst)
 }

@@ -18,13 +18,13 @@ import (
 // After an [Error], Adopt returns "" and the line numbers refer to text. Otherwise they refer
 // to the source file, which is the file that the user will edit.
 func Adopt(text string, o Options) (string, []Finding) {
-	o.adopting = true
+	o.addsKeys = true
 	if converted, findings := Wrap(text, o); converted == "" {
 		return "", findings
 	}
 
 	bare := o
-	bare.Jobs.Flags, bare.Prefix = nil, ""
+	bare.Jobs.Flags, bare.Prefix, bare.adopting = nil, "", true
 
 	source, a := sourceOf(text, o)
 	// Plan the jobs with their new keys, because a config file may have settings for those keys.

@@ -26,7 +26,7 @@ type shellLine struct {
 // outsider is a command that runs without lockrun.
 type outsider struct {
 	program   string // only a guess, which may be a secret argument
-	standIn   string // see standInFor
+	standIn   string // see keyStandInFor
 	firstWord string // names the command in a message
 }
 
@@ -125,7 +125,7 @@ func (r *shellReader) command(words []string) {
 
 	// The supposed nested line may also be a secret, as in "--sync TOKEN".
 	if isFirst && r.outside != nil && r.outside.program == name {
-		r.outside.standIn = cmp.Or(r.outside.standIn, standInFor(words, at))
+		r.outside.standIn = cmp.Or(r.outside.standIn, keyStandInFor(words, at))
 	}
 }
 

@@ -47,7 +47,7 @@ func (c *converter) wrap(p *plan) string {
 	}
 
 	switch {
-	case p.nameStandIn != "" && p.directive.flags["key"] == nil && !c.adopting:
+	case p.nameStandIn != "" && p.directive.flags["key"] == nil && !c.addsKeys:
 		c.fail(p.line, "%s", secretKeyError)
 	case p.locked == nil && strings.HasPrefix(p.command, "@AppleNotOnBattery"):
 		c.fail(p.line, "only macOS's cron understands @AppleNotOnBattery, so the converted job would exit 127; %s", markSkip)

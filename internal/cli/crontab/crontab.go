@@ -93,7 +93,8 @@ type Options struct {
 
 	CheckStores func([]config.Store) error // validates store URLs; may be nil
 	CheckURL    func(config.Store) error   // like CheckStores, but opens nothing; may be nil
-	adopting    bool                       // every job will get a key comment; also warn about programs behind option values
+	adopting    bool                       // also warn about programs that follow a wrapper's option values
+	addsKeys    bool                       // every job will get a key comment, so no default key is used
 	grouping    bool                       // report each lint warning once, as if its rule were shared
 }
 

@@ -187,7 +187,7 @@ func (c *converter) parseJob(number int, line string, above parseState) *job {
 	case j.times == "@reboot", errors.Is(err, schedule.ErrNever):
 		return nil
 	case err != nil && describeUnusual(j.times) != "":
-		err = fmt.Errorf("the time fields contain %s; retype all five fields in ASCII, with an ordinary space after each", describeUnusual(j.times))
+		err = unusualTimesError(j.times)
 	case strings.Contains(j.times, "~") && err != nil:
 		err = errors.New(`with ~ in the schedule, each host picks a different random time; use a fixed time with --splay, or ` + markSkip)
 	case err != nil:
@@ -204,6 +204,18 @@ func (c *converter) parseJob(number int, line string, above parseState) *job {
 
 	c.readCommand(j)
 	return j
+}
+
+const retypeTimes = "retype all five fields in ASCII, with an ordinary space after each"
+
+// unusualTimesError names the first unusual character of times. Unless it resembles ASCII, it may
+// belong to a command that has taken the place of a missing field.
+func unusualTimesError(times string) error {
+	remedy := errors.New(retypeTimes)
+	if describeLookalike(times) == "" {
+		remedy = cmp.Or(checkFieldCount(times), remedy)
+	}
+	return fmt.Errorf("the time fields contain %s; %w", describeUnusual(times), remedy)
 }
 
 // checkFieldCount returns an error if the start of the command seems to have taken the place of a

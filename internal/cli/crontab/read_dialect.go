@@ -77,6 +77,8 @@ func (c *converter) checkJobLine(line int, text string) {
 		c.reportRejected(line, "%s; write one of %s", ui.Quoted(wrong), nicknames)
 	case wrong != "" && h.Cron == BusyBox && busyBoxStarts().MatchString(times):
 		c.warn(line, fmt.Sprintf("%s misreads %s in the time fields; %s, and use 0 for Sunday", h.Cron, ui.Quoted(wrong), remedy))
+	case describeUnusual(wrong) != "":
+		c.reportRejected(line, "%s in the time fields; %s", describeUnusual(wrong), retypeTimes)
 	case wrong != "":
 		c.reportRejected(line, "%s in the time fields; %s", ui.Quoted(wrong), remedy)
 	case days != "" && h.Cron == Vixie:

@@ -38,6 +38,7 @@ func TestUnusualCharacterInTheTimeFieldsIsNamed(t *testing.T) {
 		"0\v2 * * * job hunter2":                 "the invisible character U+000B",
 		"0 2 * * 1\u20135 job":                   "the character \u2013 (U+2013)",
 		"0 2 * * \u043f\u043d job":               "the character \u043f (U+043F)",
+		"0 2 * * /home/jos\u00e9/job hunter2":    "the character \u00e9 (U+00E9); the line seems to have only 4 of the 5 time fields, because field 5 is not a day of the week",
 		"0\xa02 * * * job hunter2":               "the non-ASCII byte 0xA0",
 	} {
 		text := "@daily first\n" + line + "\n"
@@ -56,7 +57,7 @@ func TestUnusualCharacterInTheTimeFieldsIsNamed(t *testing.T) {
 func TestNoBreakSpaceNextToASpaceIsReportedIfCronRejectsIt(t *testing.T) {
 	for line, isRejected := range map[string]bool{"0 \u00a02 * * * job": true, "\u00a00 2 * * * job": true, "0 2 * * *\u00a0 job": false} {
 		_, findings := Wrap(line, optionsFor(hostWith(t, "cron")))
-		if reported := len(findings) == 1 && strings.Contains(findings[0].Text, `\u00a0`); reported != isRejected {
+		if reported := len(findings) == 1 && strings.Contains(findings[0].Text, "U+00A0"); reported != isRejected {
 			t.Errorf("%+q: got %v", line, findings)
 		}
 	}

@@ -17,14 +17,16 @@ import (
 var (
 	secretOption = pattern(`(?i)^--?(pass|pwd|auth|(\w+-)*(password|passwd|passphrase|token|secret|(api|access|secret)[-_]?key))$`)
 	passwordURL  = pattern(`^[\w+.-]+://[^/:]*:[^/]+@[^/]*/*$`)
-	explicitPath = pattern(`^(\.\.?|~)?/`)
+	explicitPath = pattern(`^(\.\.?|~[\w-]*)?/`)
+	rareScript   = pattern(`^[\w./-]+\.(bash|ksh|zsh|cgi|cjs|phar|pyc|rake)$`) // adding these to scriptName would change descriptions
 	longRun      = pattern(`[A-Za-z0-9]{16,}`)
 	randomRun    = pattern(`\d.*[\dA-Z]|[A-Z].*\d`)
 )
 
 // looksSecret reports whether word, which follows previous, is more likely a secret than a program.
 func looksSecret(word, previous string) bool {
-	if isComputed(word) || explicitPath().MatchString(word) || unicodeNames.script().MatchString(word) {
+	isScript := unicodeNames.script().MatchString(word) || rareScript().MatchString(word)
+	if isScript || isComputed(word) || explicitPath().MatchString(word) {
 		return false
 	}
 
@@ -51,9 +53,22 @@ func standInFor(words []string, at int) string {
 				return path.Base(arg)
 			}
 		}
+		if strings.HasPrefix(name, "python") && words[at-1] == "-m" { // a module, which is the script
+			return ""
+		}
 		return name
 	}
 	return ""
+}
+
+// keyStandInFor is like standInFor, but returns "" if the secret follows the first dot, at which the
+// name in a default key ends.
+func keyStandInFor(words []string, at int) string {
+	shown, _, _ := strings.Cut(path.Base(words[at]), ".")
+	if at == 0 || (!looksSecret(shown, words[at-1]) && !passwordURL().MatchString(words[at])) {
+		return ""
+	}
+	return standInFor(words, at)
 }
 
 // standIns maps each supposed program that looks secret to the name that replaces it.

@@ -15,7 +15,7 @@ func showsToken(text string) bool { return strings.Contains(strings.ToLower(text
 // tokenLines are commands in which a secret is taken for the program. adopted is a pattern.
 var tokenLines = []struct {
 	command, about, adopted string
-	hasSafeKey              bool // the default key derives from an earlier command
+	hasSafeKey              bool // the default key shows no part of the secret
 }{
 	{command: "python3 2024_upload.py " + token, about: "2024_upload.py", adopted: "2024_upload-HASH"},
 	{command: "python3 - " + token, about: "python3", adopted: "python3-HASH"},
@@ -34,10 +34,12 @@ var tokenLines = []struct {
 	{command: "python3 1.py --auth hunter2", about: "1.py", adopted: "1-HASH"},
 	{command: "python3 1.py --client-secret hunter2", about: "1.py", adopted: "1-HASH"},
 	{command: "python3 1.py --sync " + token, about: "1.py", adopted: "1-HASH"},
+	{command: "python3 1.py -m " + token, about: "1.py", adopted: "1-HASH"},
 	{command: "bash 1.sh -c " + token, about: "1.sh", adopted: "1-HASH"},
 	{command: "sh -c 'python3 1.py " + token + "'", about: "1.py", adopted: "1-HASH"},
 
 	{command: "curl https://get.example/a | bash -s " + token, about: "curl get.example, bash", adopted: "get-example", hasSafeKey: true},
+	{command: "python3 1.py SG." + token, about: "1.py", adopted: "1-HASH", hasSafeKey: true},
 	{command: "date; python3 1.py " + token, about: "date, 1.py", adopted: "1-HASH", hasSafeKey: true},
 	{command: "python3 1.py --token 9hunter2 -e prod", about: "1.py", adopted: "1-HASH", hasSafeKey: true},
 }
@@ -149,6 +151,9 @@ func TestOrdinaryArgumentsKeepTheirKeysAndDescriptions(t *testing.T) {
 		{"nice /opt/Export2024Postgresql", "export2024postgresql-0a5bc9ec", "export2024postgresql", "/opt/Export2024Postgresql"},
 		{"nice ./Export2024Postgresql", "export2024postgresql-76371f1a", "export2024postgresql", "Export2024Postgresql"},
 		{"python3 Export2024Postgresql.py", "export2024postgresql-8d9cd030", "export2024postgresql", "Export2024Postgresql.py"},
+		{"python3 -u -m app.ExportInvoicesToS3", "app-0b79f0b3", "app-exportinvoicestos3", "app.ExportInvoicesToS3"},
+		{"node SyncInvoicesToS3Bucket.cjs", "syncinvoicestos3bucket-af7a7d2a", "syncinvoicestos3bucket-cjs", "SyncInvoicesToS3Bucket.cjs"},
+		{"nice ~deploy/bin/SyncInvoicesToS3Bucket", "syncinvoicestos3bucket-99d8474d", "syncinvoicestos3bucket", "SyncInvoicesToS3Bucket"},
 		{"Export2024Postgresql", "export2024postgresql-84993e2b", "export2024postgresql", "Export2024Postgresql"},
 	} {
 		source, _ := Adopt("@daily "+c.command, options)

@@ -54,7 +54,7 @@ func (d *document) cron() {
 	d.normalizer = strings.NewReplacer("lockrun: warning: this host's cron does not read "+d.home("wiki")+
 		"; to have cron run the jobs, use --to /etc/cron.d/NAME\n", "")
 
-	d.runReplacing("/home/shop", d.home(""), "/root/", d.home("")+"/", "/etc/cron.d/wiki", d.home("wiki"), "* /usr/local/bin/lockrun", "* lockrun")
+	d.runReplacing("/home/shop", d.home(""), "/root/", d.home("")+"/", "/etc/cron.d/wiki", d.home("wiki"), "* /usr/local/bin", "* "+binDir)
 }
 
 func (d *document) crontabCommand() {

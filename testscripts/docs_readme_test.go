@@ -34,7 +34,7 @@ func (d *document) readme() {
 	d.replacements = []string{skipped, skipped + "$ echo $?\n75\n"}
 
 	d.runReplacing(readmeStore, redis, "/etc/lockrun/db.pass", d.password(),
-		"* /usr/local/bin/lockrun", "* lockrun", "./job.sh", "./job", "/mnt/backup", ".")
+		"* /usr/local/bin", "* "+binDir, "./job.sh", "./job", "/mnt/backup", ".")
 
 	if output := d.shell("crontab -l | lockrun crontab --check"); output != "" {
 		d.t.Errorf("crontab --check on the recipe's crontab printed %s", output)

@@ -19,6 +19,7 @@ var (
 	passwordURL  = pattern(`^[\w+.-]+://[^/:]*:[^/]+@[^/]*/*$`)
 	explicitPath = pattern(`^(\.\.?|~[\w-]*)?/`)
 	rareScript   = pattern(`^[\w./-]+\.(bash|ksh|zsh|cgi|cjs|phar|pyc|rake)$`) // adding these to scriptName would change descriptions
+	pythonModule = pattern(`^python3?( -[A-Za-ln-z]+)* -m$`)                   // a later -m belongs to the script
 	longRun      = pattern(`[A-Za-z0-9]{16,}`)
 	randomRun    = pattern(`\d.*[\dA-Z]|[A-Z].*\d`)
 )
@@ -44,7 +45,8 @@ func standInFor(words []string, at int) string {
 		if !slices.Contains(shellscript.Launchers, name) && !slices.Contains(shellscript.Shells, name) {
 			continue
 		}
-		if !looksSecret(words[at], words[at-1]) {
+		isScript := pythonModule().MatchString(name + " " + strings.Join(words[i+1:at], " "))
+		if isScript || !looksSecret(words[at], words[at-1]) {
 			return ""
 		}
 
@@ -52,9 +54,6 @@ func standInFor(words []string, at int) string {
 			if unicodeNames.script().MatchString(arg) && arg[0] != '-' {
 				return path.Base(arg)
 			}
-		}
-		if strings.HasPrefix(name, "python") && words[at-1] == "-m" { // a module, which is the script
-			return ""
 		}
 		return name
 	}

@@ -35,6 +35,8 @@ var tokenLines = []struct {
 	{command: "python3 1.py --client-secret hunter2", about: "1.py", adopted: "1-HASH"},
 	{command: "python3 1.py --sync " + token, about: "1.py", adopted: "1-HASH"},
 	{command: "python3 1.py -m " + token, about: "1.py", adopted: "1-HASH"},
+	{command: "python3 -mapp -m " + token, about: "python3", adopted: "python3-HASH"},
+	{command: "python3 -m 01_load -m " + token, about: "python3", adopted: "python3-HASH"},
 	{command: "bash 1.sh -c " + token, about: "1.sh", adopted: "1-HASH"},
 	{command: "sh -c 'python3 1.py " + token + "'", about: "1.py", adopted: "1-HASH"},
 

@@ -187,7 +187,8 @@ func (k *checker) exemption(older, newer *run, until time.Duration) string {
 
 	// During a split brain, both runs can finish without an error. If only one key's entry was
 	// deleted (w.key is set), at least one run must notice that it lost its lease.
-	neitherNotified := older.confirmed() != "" && !older.warnedOfLoss() && newer.confirmed() != ""
+	noticed := older.warnedOfLoss() || strings.Contains(older.stderr, "duplicate: another run started")
+	neitherNotified := older.confirmed() != "" && !noticed && newer.confirmed() != ""
 	unnoticed := neitherNotified && newer.job.start < until && k.overlapped[newer.n]
 	for _, w := range k.windows {
 		if w.key != "" && unnoticed {

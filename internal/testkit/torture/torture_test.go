@@ -47,6 +47,8 @@ func TestChecker(t *testing.T) {
 		"long overlap, data lost, frozen": {change: overlapLong(appliedFault{freezeRun, 20 * ms, 9 * time.Second}), window: window{fault: "x", to: 160 * ms, losesData: true}},
 		"entry lost, no warning":          {change: overlapBriefly, window: window{fault: "x", to: 160 * ms, losesData: true, key: "k"}, want: []string{ruleOverlap}},
 		"entry lost, warning at exit":     {change: overlapAndWarn, window: window{fault: "x", to: 160 * ms, losesData: true, key: "k"}},
+		"entry lost, duplicate reported":  {change: overlapAndReportDuplicate, window: window{fault: "x", to: 160 * ms, losesData: true, key: "k"}},
+		"duplicate, nothing lost":         {change: overlapAndReportDuplicate, want: []string{ruleOverlap}},
 		"warning at exit, nothing lost":   {change: overlapAndWarn, want: []string{ruleOverlap}},
 		"overlap after forget":            {change: overlapBriefly, window: window{to: 160 * ms, dropsMarks: true}, want: []string{ruleOverlap}},
 		"repeat after forget":             {change: sameID, window: window{to: 160 * ms, dropsMarks: true}},
@@ -106,6 +108,13 @@ func overlapBriefly(a, b *run) {
 func overlapAndWarn(a, b *run) {
 	overlapBriefly(a, b)
 	a.stderr = "the command has succeeded, but its lease was gone by then"
+}
+
+// overlapAndReportDuplicate is like overlapAndWarn, but a's release finds that b has started, so
+// lockrun reports a duplicate instead of the lost lease.
+func overlapAndReportDuplicate(a, b *run) {
+	overlapBriefly(a, b)
+	a.stderr = "duplicate: another run started before this run had released the lock"
 }
 
 // reportedLate makes run b repeat a's run id before a's report arrives.

@@ -37,8 +37,9 @@ func looksSecret(word, previous string) bool {
 	return isOptionValue || isRandom || passwordURL().MatchString(word)
 }
 
-// standInFor returns the name that replaces words[at], a supposed program, if that word looks secret:
-// the script of the last wrapper or interpreter before it, or else that wrapper. Otherwise it returns "".
+// standInFor returns the name that replaces words[at], a supposed program, if that word looks
+// secret: the script of the last wrapper or interpreter before it, or else that wrapper. Otherwise
+// it returns "".
 func standInFor(words []string, at int) string {
 	for i, word := range slices.Backward(words[:at]) {
 		name := path.Base(word)

@@ -60,42 +60,73 @@ func (w *world) moveExemptions(r, earlier *run) []exemption {
 		exemptIf(own.hasNearer(earlierTick, tick) || other.hasNearer(tick, earlierTick), overHalfAPeriod),
 	}
 
-	var introductions []*install // the first Install of each schedule
+	var all introductions
 	for _, i := range w.installs {
-		isKnown := slices.ContainsFunc(introductions, func(o *install) bool { return o.To == i.To })
-		if i.At < r.life.to && i.To != "" && !isKnown {
-			introductions = append(introductions, i)
+		if i.At < r.life.to && i.To != "" && !all.has(i.To) {
+			all = append(all, i)
 		}
 	}
 
-	// A new line that is no move cannot separate its own schedule from those that follow it.
-	older := slices.IndexFunc(introductions, func(i *install) bool { return i.To == r.Schedule || i.To == earlier.Schedule })
-	for _, i := range introductions[older+1:] {
-		exemptions = append(exemptions, exemptIf(i.From == "" && !w.continuesLastJob(i), otherDescription))
+	a, b := all.index(r.Schedule), all.index(earlier.Schedule)
+	older := min(a, b)
+	for n := 1; n < len(all); n++ {
+		if line := all[n]; line.From == "" && !w.continuesLastJob(line) {
+			// The key may not know the schedules from before the line. A move from one of them then
+			// displaces every schedule but its target.
+			displaces := func(i *install) bool {
+				loses := func(known *install) bool { return known.At < i.At && known.To != i.To }
+				return i.At < r.life.to && i.To != "" && i.From != i.To && w.movesFrom(i, all, n) && (loses(all[a]) || loses(all[b]))
+			}
+			exemptions = append(exemptions, exemptIf(older < n || slices.ContainsFunc(w.installs, displaces), otherDescription))
+		}
 	}
-	return append(exemptions, exemptIf(w.involvesOldSchedule(r, earlier, introductions), fifthSchedule))
+	return append(exemptions, exemptIf(w.involvesOldSchedule(r, older, all), fifthSchedule))
 }
 
-// involvesOldSchedule reports whether r or earlier has a schedule from before the newest four, or a
-// host has changed its line from or to such a schedule, which can displace or replace those four.
-func (w *world) involvesOldSchedule(r, earlier *run, introductions []*install) bool {
-	n := len(introductions) - 4
+// introductions lists the first Install of each schedule, oldest first.
+type introductions []*install
+
+func (all introductions) index(schedule string) int {
+	return slices.IndexFunc(all, func(i *install) bool { return i.To == schedule })
+}
+
+func (all introductions) has(schedule string) bool { return all.index(schedule) >= 0 }
+
+// involvesOldSchedule reports whether all[older] is from before the newest four schedules, or an
+// Install has left or regained such a schedule, which can displace or replace those four.
+func (w *world) involvesOldSchedule(r *run, older int, all introductions) bool {
+	n := len(all) - 4
 	if n <= 0 {
 		return false
 	}
 
-	isOld := func(schedule string) bool {
-		return slices.ContainsFunc(introductions[:n], func(i *install) bool { return i.To == schedule })
+	recent := span{all[n+1].At, r.life.to} // since the first two of the four have existed
+	revives := func(i *install) bool {
+		return recent.has(i.At) && i.From != i.To && (w.movesFrom(i, all, n) || all[:n].has(i.To))
 	}
-	recent := span{introductions[n+1].At, r.life.to} // since the first two of the four have existed
-	revives := func(i *install) bool { return recent.has(i.At) && i.From != i.To && (isOld(i.From) || isOld(i.To)) }
-
-	return isOld(r.Schedule) || isOld(earlier.Schedule) || slices.ContainsFunc(w.installs, revives)
+	return older < n || slices.ContainsFunc(w.installs, revives)
 }
 
-// continuesLastJob reports whether i has the description of the job that ended last before it, and
-// of any job that ran concurrently with that job or with i.
+// movesFrom reports whether i may move the job from one of the n oldest schedules. A new line with a
+// new schedule moves it from that of the last job, if it has that job's description.
+func (w *world) movesFrom(i *install, all introductions, n int) bool {
+	if i.From != "" {
+		return all[:n].has(i.From)
+	}
+
+	isOrigin := func(r *run) bool { return r.About == i.About && all[:n].has(r.Schedule) }
+	return slices.Contains(all, i) && slices.ContainsFunc(w.lastJobs(i), isOrigin)
+}
+
+// continuesLastJob reports whether i has the description of each job that may be the last before it.
 func (w *world) continuesLastJob(i *install) bool {
+	last := w.lastJobs(i)
+	return len(last) > 0 && i.About != "" && every(last, func(r *run) bool { return r.About == i.About })
+}
+
+// lastJobs returns the job that ended last before i, and any job that ran concurrently with that job
+// or with i. It returns nil if no job had ended.
+func (w *world) lastJobs(i *install) []*run {
 	recent := span{to: i.life.to}
 	for _, r := range w.runs {
 		if r.started() && r.life.to < i.At && r.Mishap == (Mishap{}) {
@@ -103,6 +134,8 @@ func (w *world) continuesLastJob(i *install) bool {
 		}
 	}
 
-	differs := func(r *run) bool { return r.job.ran.meets(recent) && r.About != i.About }
-	return recent.from > 0 && i.About != "" && !slices.ContainsFunc(w.runs, differs)
+	if recent.from == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(w.runs), func(r *run) bool { return !r.job.ran.meets(recent) })
 }

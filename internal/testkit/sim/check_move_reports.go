@@ -41,7 +41,7 @@ func (m moves) checkNextStart(c *command) {
 	}
 	replaces := func(o *run) bool {
 		joins := func(known remembered) bool { return known.hasTwinAt(coming, o.tick().at) }
-		return m.countsAsSuccess(o, c.life.to) && slices.ContainsFunc(possible, joins)
+		return (m.countsAsSuccess(o, c.life.to) || m.closedBefore(o, c.life.to)) && slices.ContainsFunc(possible, joins)
 	}
 
 	switch {

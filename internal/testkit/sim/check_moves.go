@@ -133,13 +133,23 @@ func (m moves) countsAsSuccess(o *run, by time.Duration) bool {
 	return o.Rerun && o.mayHaveUsedAttempt(by) && slices.ContainsFunc(m.runs, closed)
 }
 
+// closedBefore reports whether o used an attempt on a tick that was refused as done before t. Such
+// a tick refuses its twins even if o failed, and the schedule that succeeded has been displaced.
+func (m moves) closedBefore(o *run, t time.Duration) bool {
+	refused := func(r *run) bool { return r.sameRun(o) && r.outcome == backends.Done && r.refusedAt < t }
+	return o.mayHaveUsedAttempt(t) && slices.ContainsFunc(m.runs, refused)
+}
+
 // checkDone checks that r was refused as done because its tick or a twin had succeeded. An earlier
 // run may have found that twin, and marked the tick.
 func (m moves) checkDone(r *run) {
 	var causes []*run
 	for _, o := range m.runs {
+		// Only an earlier refusal counts, so the first one always needs a success.
+		closed := !o.sameRun(r) && m.closedBefore(o, r.refusedAt)
+
 		found := func(by *run) bool {
-			return by.sameRun(r) && by.life.from <= r.refusedAt && m.countsAsSuccess(o, by.acquiring().to+longestDelay) && m.mayRepeat(by, o)
+			return by.sameRun(r) && by.life.from <= r.refusedAt && (closed || m.countsAsSuccess(o, by.acquiring().to+longestDelay)) && m.mayRepeat(by, o)
 		}
 		if slices.ContainsFunc(m.runs, found) {
 			causes = append(causes, o)
@@ -259,7 +269,8 @@ func (m moves) checkSkip(i *install, results []transition, last *run) {
 		if o.succeededBefore(i.life.from) && every(results, joins) {
 			twinSucceeded.surely, sureTwins = true, append(sureTwins, o)
 		}
-		twinSucceeded.maybe = twinSucceeded.maybe || (m.countsAsSuccess(o, i.life.to) && slices.ContainsFunc(results, mayJoin))
+		done := m.countsAsSuccess(o, i.life.to) || m.closedBefore(o, i.life.to)
+		twinSucceeded.maybe = twinSucceeded.maybe || (done && slices.ContainsFunc(results, mayJoin))
 	}
 
 	switch {

@@ -48,6 +48,7 @@ var All = []Release{
 	{"1.9.0", "8b5a37b", inConfig},            // expected schedules
 	{"1.10.0", "80af1d0", inConfig},           // remembered schedules
 	{"1.11.0", "14639d2", inConfig},           // the holder that a twin refused
+	{"1.11.1", "5724687", inConfig},           // the latest release; it stores nothing new
 }
 
 // Latest returns the newest release, the only one whose hosts may share a store with this build.

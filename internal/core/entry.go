@@ -34,7 +34,8 @@ type Entry struct {
 
 	// RefusedTick is the last tick of the job's own schedule that was refused because its twin had
 	// succeeded, or nil. It has no Outcome, and its StartedAt is the time of the refusal.
-	RefusedTick *backends.Record
+	RefusedTick  *backends.Record
+	RefusedZones []RefusedZone
 
 	// Pauses holds every pause that blocks the key, whereas States shows only the one that ends
 	// last. The key's own pause, which is resumed by name, has no Scope.

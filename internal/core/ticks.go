@@ -38,30 +38,51 @@ type Twin struct {
 	Holder string // of its last attempt; "" if that record has been archived
 }
 
-// TwinError wraps a refusal that is due to the twin of the run's tick: either the same scheduled
-// time, computed with other rules for the time zone, or a tick of another remembered schedule.
+// TwinCause is the reason why two ticks are twins.
+type TwinCause int
+
+const (
+	OtherTzdata TwinCause = iota // one local time, computed with different rules for the zone
+	OtherZone                    // one line without CRON_TZ, on hosts in different zones
+	Moved                        // two remembered schedules
+)
+
+// TwinError wraps a refusal that is due to the twin of the run's tick.
 type TwinError struct {
 	Refusal  error
+	Cause    TwinCause
 	Tick     string // a run id
 	Schedule ZonedSchedule
 	Twin     Twin
 }
 
-// Moved reports whether the twin belongs to another schedule.
-func (e *TwinError) Moved() bool { return !e.Schedule.Same(e.Twin.ZonedSchedule) }
-
-// MovedTwinSucceeded reports whether the twin belongs to another schedule, and has succeeded.
-func (e *TwinError) MovedTwinSucceeded() bool {
-	return e.Moved() && errors.As(e.Refusal, new(*backends.DoneError))
+// OtherScheduleSucceeded reports whether the twin belongs to another schedule or zone, and has
+// succeeded.
+func (e *TwinError) OtherScheduleSucceeded() bool {
+	return e.Cause != OtherTzdata && errors.As(e.Refusal, new(*backends.DoneError))
 }
 
 func (e *TwinError) Unwrap() error { return e.Refusal }
 
 func (e *TwinError) Error() string {
-	if e.Moved() {
+	holder := cmp.Or(e.Twin.Holder, "an unknown host")
+
+	switch e.Cause {
+	case Moved:
 		return fmt.Sprintf("the job has moved, and tick %s of the schedule %s repeats the tick %s of the schedule %s, which started on %s: %v",
-			e.Tick, e.Schedule, e.Twin.RunID, e.Twin.ZonedSchedule, cmp.Or(e.Twin.Holder, "an unknown host"), e.Refusal)
+			e.Tick, e.Schedule, e.Twin.RunID, e.Twin.ZonedSchedule, holder, e.Refusal)
+	case OtherZone:
+		return fmt.Sprintf("tick %s in the time zone %s repeats the tick %s in the time zone %s, which started on %s: %v",
+			e.Tick, e.Schedule.Zone, e.Twin.RunID, e.Twin.Zone, holder, e.Refusal)
 	}
 	return fmt.Sprintf("tick %s repeats the tick %s, which was computed with different tzdata for %s: %v",
 		e.Tick, e.Twin.RunID, e.Schedule.Zone, e.Refusal)
+}
+
+// RefusedZone is a time zone whose latest tick was refused, because its twin in another zone had
+// succeeded.
+type RefusedZone struct {
+	Zone, TwinZone string
+	Holder         string // the first that was refused
+	Tick           time.Time
 }

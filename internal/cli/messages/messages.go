@@ -176,6 +176,7 @@ func (l *Listener) Ended(e run.Ending) {
 func (l *Listener) refused(e run.Ending) {
 	err := e.Refusal
 	outage := e.Outcome == backends.Unavailable && !l.run.Spec.Script
+	twin, isTwin := errors.AsType[*core.TwinError](err)
 
 	switch {
 	case e.Exit == run.Interrupted:
@@ -185,8 +186,8 @@ func (l *Listener) refused(e run.Ending) {
 		l.UI.Err("%s; the command was not started (key %q)%s", l.StoreFailure(err), l.Cfg.Key, l.nextStep(l.advise().Doctor()))
 	case e.Exit != run.Skipped && e.Exit != run.Done:
 		l.PrintError(err)
-	case errors.As(err, new(*core.TwinError)):
-		l.warn(twinWarning(e))
+	case isTwin:
+		l.warn(twinWarning(e, twin))
 	case errors.Is(err, catchup.ErrNotOwed):
 		l.Progress("nothing to do: %v; %s; to run that tick anyway, add --run-id %s", err, schedule.RetryCaution, l.run.Request.RunID)
 		l.warnOfOutputUse()

@@ -218,9 +218,13 @@ func (s *Series) nameCurrent(ctx context.Context, acq *storeset.Acquisition, l l
 //
 // If the tick has already succeeded, the run should be reported as done rather than skipped.
 // decline then returns nil, so that the caller requests the lease as usual and gets that response
-// from the store.
+// from the store. A twin in another zone does not count, because only the skip makes the store track
+// this zone's ticks, and a host whose scheduler uses the twin's zone is never on time for them.
 func decline(ctx context.Context, acq *storeset.Acquisition, cause error, why string) error {
 	answer := acq.Probe(ctx, acq.Request)
+	if twin, isTwin := errors.AsType[*core.TwinError](answer); isTwin && twin.Cause == core.OtherZone {
+		answer = nil
+	}
 
 	held, isHeld := errors.AsType[*backends.HeldError](answer)
 	switch {
@@ -252,10 +256,10 @@ func (s *Series) read(ctx context.Context, acq *storeset.Acquisition, ago time.D
 
 	switch {
 	case first && acq.Outage != nil:
-		s.current, err = holder.FindTick(ctx, acq.Store, acq.Request.Schedule, ago, acq.Options)
+		s.current, err = holder.FindTick(ctx, acq.Store, acq.Request.Schedule, acq.Request.Zone, ago, acq.Options)
 	case first:
 		timeOf := func(e *core.Entry) time.Time { return acq.Store.TickTime(e.At) }
-		s.current, key, err = holder.FindTickWith(ctx, reader(acq), timeOf, acq.Request.Schedule, ago, acq.Options)
+		s.current, key, err = holder.FindTickWith(ctx, reader(acq), timeOf, acq.Request.Schedule, acq.Request.Zone, ago, acq.Options)
 	case acq.Outage == nil:
 		key, err = holder.Read(ctx, acq.Options, reader(acq))
 		if acq.Options.Continues { // if the store is unavailable, skip the owed ticks and continue with the current tick

@@ -40,10 +40,11 @@ func (t Tick) PunctualOnHost() bool {
 	return !t.BetweenTicks() || t.Started.After(earliestForNext)
 }
 
-// FindTick returns the tick of the schedule expr that a run belongs to. ago is the time since the
-// run started. FindTick uses the store's clock, so that all hosts agree.
-func FindTick(ctx context.Context, store core.Backend, expr string, ago time.Duration, o Options) (Tick, error) {
-	tick, _, err := FindTickWith(ctx, store.Now, store.TickTime, expr, ago, o)
+// FindTick returns the tick of the schedule expr that a run belongs to. An empty zone means the
+// host's, and ago is the time since the run started. FindTick uses the store's clock, so that all
+// hosts agree.
+func FindTick(ctx context.Context, store core.Backend, expr, zone string, ago time.Duration, o Options) (Tick, error) {
+	tick, _, err := FindTickWith(ctx, store.Now, store.TickTime, expr, zone, ago, o)
 	return tick, err
 }
 
@@ -51,8 +52,8 @@ func FindTick(ctx context.Context, store core.Backend, expr string, ago time.Dur
 // anyway, which saves a request. It calls `ask` to perform the read, and timeOf to extract the time
 // from the response.
 func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, error), timeOf func(T) time.Time,
-	expr string, ago time.Duration, o Options) (_ Tick, answer T, _ error) {
-	s, err := schedule.Parse(expr)
+	expr, zone string, ago time.Duration, o Options) (_ Tick, answer T, _ error) {
+	s, err := schedule.ParseIn(expr, zone)
 	if err != nil {
 		return Tick{}, answer, &backends.UsageError{What: "the schedule", Why: "it " + err.Error()}
 	}

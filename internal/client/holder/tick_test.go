@@ -31,7 +31,7 @@ func TestASlowStoreDoesNotChangeTheTick(t *testing.T) {
 			store.Backend = newStore().Open()
 			started := time.Now() // exactly on a tick
 
-			tick, err := FindTick(t.Context(), &store, "* * * * *", 0, Options{Timeout: time.Minute, Clock: virtualClock()})
+			tick, err := FindTick(t.Context(), &store, "* * * * *", "", 0, Options{Timeout: time.Minute, Clock: virtualClock()})
 			if err != nil || !tick.At.Equal(started) {
 				t.Errorf("a start at %v got the tick %v, %v", started, tick.At, err)
 			}

@@ -28,7 +28,7 @@ type Spec struct {
 	HoldAtLeast, LockDelay time.Duration
 
 	RunID, Schedule      string
-	Zone                 string // the time zone of Schedule, if RunID is also set
+	Zone                 string // the time zone of Schedule; without RunID, "" means the host's
 	Attempts, PauseAfter int
 	Rerun, Replace       bool
 

@@ -281,7 +281,7 @@ func (a *Acquisition) nameRun(ctx context.Context) (err error) {
 	}
 
 	asked := a.timeoutClock(ctx)
-	a.Tick, err = holder.FindTick(ctx, a.Store, a.Request.Schedule, a.Options.Now()-a.began, a.Options)
+	a.Tick, err = holder.FindTick(ctx, a.Store, a.Request.Schedule, a.Request.Zone, a.Options.Now()-a.began, a.Options)
 	if err != nil {
 		return err
 	}

@@ -93,6 +93,11 @@ func (g *merger) merge(e *core.Entry) *core.Entry {
 		if e.Remembered.Schedules == nil && c.Is(Backend) {
 			e.Remembered, e.LeftBehind = c.entry.Remembered, c.entry.LeftBehind
 			e.DoneTwins, e.RefusedTick = c.entry.DoneTwins, c.entry.RefusedTick
+
+			// A store that does not remember a move between zones takes its twins for another zone's.
+			if e.RefusedZones == nil || e.Remembered.Schedules != nil {
+				e.RefusedZones = c.entry.RefusedZones
+			}
 		}
 
 		if err := g.fillGaps(e, c.Member); err != nil {

@@ -53,7 +53,7 @@ func (s *Set) CloseTwin(ctx context.Context, r backends.Request, refusal error) 
 	}
 
 	roles := Backend
-	if twin.MovedTwinSucceeded() {
+	if twin.OtherScheduleSucceeded() {
 		roles = Any
 	}
 	s.Visit(Backend).Each(roles, func(_ *Member, b core.Backend) error {

@@ -38,7 +38,7 @@ func (b *bookkeeper) fates(c *Calendar) (all []core.Stretch) {
 			open = open.with(cron, running, t.Unix(), t.Unix())
 		}
 		if l.Live(b.at) && !l.Provisional {
-			open = b.d.withoutTwinsOf(l.RunID, c, open)
+			open = b.d.withoutTwinsOf(l.RunID, c, open, b.at)
 		}
 	}
 	if last, isDue := b.dueTick(c, b.at.Now); isDue {
@@ -78,8 +78,12 @@ func (b *bookkeeper) gracePeriod(cron *schedule.Schedule, tick time.Time) time.D
 	return max(min(delay, latestStart), b.splay) + min(max(interval/10, 2*time.Minute), time.Hour)
 }
 
-// SeenSchedules returns the schedules recorded in the ledger. The caller must call Settle first.
+// SeenSchedules returns the schedules recorded in the ledger, and those whose runs another zone has
+// kept out of it. The caller must call Settle first.
 func (d *Document) SeenSchedules() (all []core.SeenSchedule) {
+	for _, id := range d.refusedByZone() {
+		all = append(all, core.SeenSchedule{Schedule: d.Runs[id].Schedule, Zone: d.Runs[id].Zone, Since: d.Runs[id].Done})
+	}
 	for _, c := range d.Ledger.Calendars {
 		all = append(all, core.SeenSchedule{Schedule: c.Schedule, Zone: c.Zone, Since: time.Unix(c.Since, 0).UTC()})
 	}

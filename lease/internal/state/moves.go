@@ -197,12 +197,12 @@ func (d *Document) LeftBehind(at Moment) (all []core.LeftBehind) {
 	return all
 }
 
-// LastRefusedTick returns the tick that was last refused because the job had moved, or nil. It
+// LastRefusedTick returns the tick that was last refused because its twin had succeeded, or nil. It
 // ignores the ticks of hosts that were left behind, so the result shows a schedule that the job has.
 // The result has the form of an unfinished run that started at the time of the refusal.
 func (d *Document) LastRefusedTick() (last *backends.Record) {
 	for id, s := range d.Runs {
-		if s.Refused == "" || d.Remembered.IsEarlier(s.zonedSchedule()) {
+		if s.Refused == "" || d.Remembered.IsEarlier(s.zonedSchedule()) || d.twinIsDueLater(id) {
 			continue
 		}
 		if last == nil || cmp.Or(s.Done.Compare(last.StartedAt), cmp.Compare(id, last.RunID)) > 0 {
@@ -213,14 +213,15 @@ func (d *Document) LastRefusedTick() (last *backends.Record) {
 }
 
 // lastScheduled returns the newest record or refused tick that matches and shows a schedule of the
-// job, or nil.
+// job, or nil. A tick that another zone has refused does not show where the job last ran.
 func (d *Document) lastScheduled(match func(expr, zone string) bool) *backends.Record {
 	last := d.Log.Newest(func(r backends.Record) bool {
 		return match(r.Schedule, r.Zone) && !health.IsLeftBehindMark(&r, &d.Remembered.Remembered)
 	})
 
 	refused := d.LastRefusedTick()
-	if refused != nil && match(refused.Schedule, refused.Zone) && (last == nil || refused.StartedAt.After(last.EndedAt)) {
+	hasMoved := refused != nil && d.refusingZoneTwin(refused.RunID) == ""
+	if hasMoved && match(refused.Schedule, refused.Zone) && (last == nil || refused.StartedAt.After(last.EndedAt)) {
 		return refused
 	}
 	return last

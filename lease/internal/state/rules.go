@@ -224,7 +224,7 @@ func (d *Document) AbandonIfDone(r backends.Request, at Moment) bool {
 	if r.RunID == "" || r.Rerun || d.LeaseOf(r.Owner, at) == nil {
 		return false
 	}
-	if d.Runs[r.RunID].Done.IsZero() && d.firstDone(d.twinsOf(r)) == "" {
+	if d.Runs[r.RunID].Done.IsZero() && d.firstDone(d.twinsOf(r, at)) == "" {
 		return false
 	}
 

@@ -31,8 +31,8 @@ type RunState struct {
 	// boolean would attribute a later successful run to the operator.
 	Declared time.Time `json:"declared,omitzero"`
 
-	// Refused is the first holder that was refused this tick because its twin on another schedule had
-	// succeeded. Such a tick is done, but has no record.
+	// Refused is the first holder that was refused this tick because its twin on another schedule, or
+	// in another zone, had succeeded. Such a tick is done, but has no record.
 	Refused string `json:"refused,omitempty"`
 
 	unknown unknown

@@ -66,9 +66,9 @@ func (b *bookkeeper) enterRuns(runs []backends.Record) {
 
 		// A live lease may still give its attempt back, so only reports count it; see fates.
 		isLive := func(l *Slot) bool { return l.RunID == id && l.Live(b.at) }
-		if d.Remembered.Limited && d.StartedAttempts(id) > 0 && d.FindSlot(isLive) == nil {
+		if d.StartedAttempts(id) > 0 && d.FindSlot(isLive) == nil {
 			for i, c := range b.Calendars {
-				b.Calendars[i].Open = d.withoutTwinsOf(id, &c, c.Open)
+				b.Calendars[i].Open = d.withoutTwinsOf(id, &c, c.Open, b.at)
 			}
 		}
 	}

@@ -14,19 +14,20 @@ import (
 )
 
 // Two ticks are twins if they stand for the same run, so that their job must run only once. That
-// has two causes: hosts with different tzdata (twin_tzdata.go), and a move, after which the key
-// remembers two schedules that each have a tick in the same period (moves.go).
+// has three causes: hosts with different tzdata (twin_tzdata.go), hosts in different time zones
+// (twin_zones.go), and a move, after which the key remembers two schedules that each have a tick in
+// the same period (moves.go).
 //
 // The relation is symmetric, because a standby or --catch-up can request the earlier tick after the
 // later one has started, and because --catch-up can request a tick that another host computed.
 
 // twinsOf returns the run ids of the twins of r's tick that have been attempted.
-func (d *Document) twinsOf(r backends.Request) []string {
+func (d *Document) twinsOf(r backends.Request, at Moment) []string {
 	twins := d.movedTwinsOf(r)
 	if shifted := d.shiftedTwinOf(r); shifted != "" {
 		twins = append(twins, shifted)
 	}
-	return twins
+	return append(twins, d.zoneTwinsOf(r, at)...)
 }
 
 // movedTwinsOf returns the attempted twins of r's tick on other remembered schedules, in order.
@@ -63,7 +64,7 @@ func (d *Document) firstDone(ids []string) string {
 // twinRefusal returns a *core.TwinError if a twin of r's tick prevents granting a lease. own is the
 // refusal that r's own run id causes, or nil.
 func (d *Document) twinRefusal(r backends.Request, own error, at Moment) error {
-	twins, twin := d.twinsOf(r), r
+	twins, twin := d.twinsOf(r, at), r
 	twin.RunID = d.firstDone(twins)
 
 	var err error
@@ -81,7 +82,18 @@ func (d *Document) twinRefusal(r backends.Request, own error, at Moment) error {
 	if err == nil {
 		return nil
 	}
-	return &core.TwinError{Refusal: err, Tick: r.RunID, Schedule: scheduleOf(r), Twin: *d.describeTwin(twin.RunID)}
+	return &core.TwinError{Refusal: err, Cause: d.twinCause(r, twin.RunID), Tick: r.RunID, Schedule: scheduleOf(r), Twin: *d.describeTwin(twin.RunID)}
+}
+
+// twinCause returns why the run id is a twin of r's tick.
+func (d *Document) twinCause(r backends.Request, id string) core.TwinCause {
+	switch tick, _ := schedule.ParseTick(r.RunID); {
+	case d.isZoneTwin(scheduleOf(r), tick, id):
+		return core.OtherZone
+	case scheduleOf(r).Same(d.Runs[id].zonedSchedule()):
+		return core.OtherTzdata
+	}
+	return core.Moved
 }
 
 func (d *Document) describeTwin(id string) *core.Twin {
@@ -131,7 +143,7 @@ func (d *Document) unfinishedTwinRefusal(r, twin backends.Request, used int, at 
 // that an interrupted last attempt is reported.
 func (d *Document) ShareAttempts(l *Slot, r backends.Request, at Moment) {
 	if l.MaxAttempts > 0 {
-		l.MaxAttempts = max(1, l.MaxAttempts-d.attemptsOfAll(r, d.twinsOf(r), at))
+		l.MaxAttempts = max(1, l.MaxAttempts-d.attemptsOfAll(r, d.twinsOf(r, at), at))
 	}
 }
 
@@ -141,10 +153,11 @@ func (d *Document) ShareAttempts(l *Slot, r backends.Request, at Moment) {
 // still run it.
 //
 // seen is the refusal that r has received from any of its stores. Only the store that remembers a
-// move can recognise its twins, so the other stores rely on seen.
+// move can recognise its twins, and a store may lack the run of another zone, so the other stores
+// rely on seen.
 func (d *Document) CloseTwin(r backends.Request, seen *core.TwinError, at Moment) bool {
 	refusal, isTwin := errors.AsType[*core.TwinError](d.RunRefusal(r, at))
-	if !isTwin && seen.MovedTwinSucceeded() {
+	if !isTwin && seen.OtherScheduleSucceeded() {
 		refusal, isTwin = seen, true
 	}
 	if !isTwin || !d.Runs[r.RunID].Done.IsZero() {
@@ -159,7 +172,7 @@ func (d *Document) CloseTwin(r backends.Request, seen *core.TwinError, at Moment
 		d.setDone(r.RunID, r.Schedule, r.Zone, at)
 	}
 
-	if refusal.MovedTwinSucceeded() {
+	if refusal.OtherScheduleSucceeded() {
 		runState := d.Runs[r.RunID]
 		runState.Refused = r.Holder
 		d.SetRunState(r.RunID, runState)
@@ -169,16 +182,23 @@ func (d *Document) CloseTwin(r backends.Request, seen *core.TwinError, at Moment
 }
 
 // withoutTwinsOf returns c's open ticks without the missed or skipped twin of the started tick id.
-func (d *Document) withoutTwinsOf(id string, c *Calendar, open stretches) stretches {
+func (d *Document) withoutTwinsOf(id string, c *Calendar, open stretches, at Moment) stretches {
+	if len(open) == 0 || (!d.Remembered.Limited && d.Runs[id].Zone == c.Zone) {
+		return open
+	}
 	tick, isTick := schedule.ParseTick(id)
-	if !d.Remembered.Limited || !isTick || len(open) == 0 {
+	if !isTick {
 		return open
 	}
 
 	own := core.ZonedSchedule{Schedule: c.Schedule, Zone: c.Zone}
+	isServed := func(twin time.Time) bool {
+		byMove := d.Remembered.Limited && d.Remembered.Twins(own, twin, d.Runs[id].zonedSchedule(), tick)
+		return byMove || (d.repeatsInOtherZone(own, twin, id, at) && d.refusedByZone() != nil)
+	}
+
 	for _, twin := range []time.Time{c.cron().Before(tick), c.cron().After(tick)} {
-		is := open.at(twin.Unix())
-		if (is == missed || is == skipped) && d.Remembered.Twins(own, twin, d.Runs[id].zonedSchedule(), tick) {
+		if is := open.at(twin.Unix()); (is == missed || is == skipped) && isServed(twin) {
 			open = open.with(c.cron(), absent, twin.Unix(), twin.Unix())
 		}
 	}

@@ -41,7 +41,7 @@ func Plans(seed uint64) []Plan {
 	case 1:
 		return append(plans, generateApplies(seed))
 	case 2:
-		return append(plans, generateTzdata(seed))
+		return append(plans, generateTzdata(seed), generateZones(seed))
 	}
 	return append(plans, generateMoves(seed))
 }

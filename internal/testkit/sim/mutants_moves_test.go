@@ -27,7 +27,7 @@ var moveMutants = []mutant{
 	{"moves: a key remembers only two schedules", MovedOnce, inState, `len(all)-«maxRemembered»`, `2`},
 	{"moves: an unchanged old line drops the move", MovedOnce, inState, `!slices.ContainsFunc(job.Previous, own.Same)`, `true`},
 	{"moves: a forced change to the newest schedule drops the move", MovedOnce, inState, `hasNewTime && «!isNewest()»`, `true`},
-	{"moves: only the first store marks a refused tick", MovedOnce, inState, `!isTwin && «seen.MovedTwinSucceeded()»`, `false`},
+	{"moves: only the first store marks a refused tick", MovedOnce, inState, `!isTwin && «seen.OtherScheduleSucceeded()»`, `false`},
 
 	{"moves: ticks of different frequencies are twins", PeriodRuns, inSchedule, `period != b.Period()`, `false`},
 	{"moves: ticks of different periods are twins", PeriodRuns, inSchedule, `period.start(«tickA.In(a.loc)»)`, `tickB.In(b.loc)`},

@@ -21,6 +21,7 @@ type Plan struct {
 	Applies     bool // the plan has Apply commands, and only the rules for expectations are checked
 	Moves       bool // the plan has Installs, and is checked by checkMoves
 	OneFile     bool // with Moves: all hosts install versions of one line; see checkOneFile
+	Zones       bool // hosts in two zones start one line, and the plan is checked by checkZones
 
 	IgnoresApplies bool // the Apply commands do nothing; Play sets this for its comparison
 }
@@ -65,6 +66,9 @@ type Run struct {
 
 	Shift time.Duration // how much later the host's tzdata puts the tick; RunID must include it
 
+	Zone    string // lockrun's time zone, if Schedule names none; default UTC
+	FiredIn string // with Plan.Zones: the zone in which a scheduler has just fired; "" for any other start
+
 	With string // additional keys, such as "web heavy=2"
 
 	Holder string // a unique name for a Drain to refer to; default "runN"
@@ -82,7 +86,7 @@ type Run struct {
 	Delay      time.Duration // --lock-delay
 	Wait       time.Duration
 	Standby    time.Duration
-	Splay      time.Duration // for scenarios only, because the checker does not allow for the delay
+	Splay      time.Duration // for scenarios and Plan.Zones only, because the other checks do not allow for it
 	Rerun      bool
 	Replace    bool
 	Anyway     bool // --on-unavailable run, unless the plan has a fallback store

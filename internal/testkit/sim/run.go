@@ -112,6 +112,7 @@ func (r *run) spec() product.Spec {
 
 	if r.Schedule != "" {
 		s.Zone, _ = zoneOf(r.Schedule)
+		s.Zone = cmp.Or(r.Zone, s.Zone)
 	}
 	if r.Anyway && !r.w.hasFallback() {
 		s.OnUnavailable = product.RunAnyway

@@ -40,7 +40,7 @@ func simplifications(plan Plan) (all []Plan) {
 		p.Steps, p.Stores = slices.Clone(p.Steps), slices.Clone(p.Stores)
 		change(&p)
 
-		lacksTicks := p.Moves && slices.ContainsFunc(p.Steps, isUnscheduledRun)
+		lacksTicks := (p.Moves || p.Zones) && slices.ContainsFunc(p.Steps, isUnscheduledRun)
 		lacksLimit := p.OneFile && slices.ContainsFunc(p.Steps, isUnlimitedInstall)
 		if !lacksTicks && !lacksLimit && !slices.ContainsFunc(p.Steps, hasDuplicateKey) {
 			all = append(all, p)

@@ -62,7 +62,7 @@ func faultsEnd(step Step) time.Duration {
 	end := step.start() + flakyFor
 	switch step := step.(type) {
 	case Run:
-		end += step.Job + step.Mishap.After + step.Mishap.For
+		end += step.Splay + step.Job + step.Mishap.After + step.Mishap.For
 	case Command:
 		end += step.Mishap.After + step.Mishap.For
 	case Install:
@@ -127,6 +127,8 @@ func (w *world) play() {
 		w.checkExpectedTicks()
 	case w.plan.Moves:
 		w.checkMoves()
+	case w.plan.Zones:
+		w.checkZones()
 	default:
 		w.checkRuns()
 		w.checkOrdinaryEvent()

@@ -98,8 +98,9 @@ func installCronJob(t *testing.T, k *testserver.Kubernetes, form cronJobForm, pa
 		latest = latest.AddDate(0, 0, -1)
 	}
 
+	// No form may depend on the image's time zone.
 	h := exampleHost(t)
-	h = h.with("TZ=UTC", "KUBERNETES_SERVICE_HOST=", "KUBECONFIG="+h.file("kubeconfig"), "LOCKRUN_BACKEND_TIMEOUT=30s")
+	h = h.with("TZ=Asia/Shanghai", "KUBERNETES_SERVICE_HOST=", "KUBECONFIG="+h.file("kubeconfig"), "LOCKRUN_BACKEND_TIMEOUT=30s")
 	c := &dailyCronJob{host: h, form: form, namespace: filepath.Base(t.Name()), payment: payment, latest: latest}
 
 	c.write("kubeconfig", c.read(k.Admin()))
@@ -134,6 +135,7 @@ func applyReadmeCronJob(c *dailyCronJob) {
 	for line := range strings.Lines(blocksOf(c.t, "README.md", "yaml")[0]) {
 		manifest += strings.Repeat(" ", 14) + line
 	}
+	manifest = c.replace(manifest, " --,", " --standby, 2h, --,") // a standby does not rerun a failure
 	if c.payment {
 		manifest = c.replace(manifest, " --,", ` --attempts, "1", --,`)
 	}

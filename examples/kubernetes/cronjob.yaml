@@ -7,7 +7,7 @@
 #
 # To adapt this file and role.yaml:
 #   1. Replace order-reconcile with your job's name throughout.
-#   2. Replace both schedules and the image. The Dockerfile here builds an image with the job and lockrun.
+#   2. Replace the image, and the times in both schedules. The Dockerfile here builds an image with the job and lockrun.
 #
 # Once the night's run has succeeded, a manual Job does nothing. To force a rerun, see "Run a tick again" in
 # docs/kubernetes.md.
@@ -43,11 +43,11 @@ spec:
               # As PID 1, lockrun forwards SIGTERM to the job's process tree, waits for it to exit, reaps orphans and only then
               # releases the lease.
               command: ["lockrun"]
-              # --schedule uses UTC here. If you change timeZone, also prefix the expression, as in CRON_TZ=Europe/Berlin.
+              # --schedule repeats timeZone and schedule. Without CRON_TZ=, it would use the image's time zone.
               # Once a tick succeeds, later runs exit 0. Failures are retried up to backoffLimit. Keep --wait longer than
               # --ttl, so a new pod can wait for a crashed pod's lease to expire.
-              args: ["--key", "order-reconcile", "--schedule", "30 2 * * *", "--ttl", "10m", "--wait", "15m", "--grace", "30s",
-                "--timeout", "2h", "--exit-code", "done=0", "--", "/usr/local/bin/order-reconcile"]
+              args: ["--key", "order-reconcile", "--schedule", "CRON_TZ=Etc/UTC 30 2 * * *", "--ttl", "10m", "--wait", "15m",
+                "--grace", "30s", "--timeout", "2h", "--exit-code", "done=0", "--", "/usr/local/bin/order-reconcile"]
               env:
                 - name: NAMESPACE
                   valueFrom:

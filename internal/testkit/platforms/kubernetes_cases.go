@@ -67,7 +67,7 @@ func podAfterOutage(t *trial, edits ...string) {
 	store := startOpenRedis(t)
 
 	n := t.newNamespace("shop")
-	cronJob := example("kubernetes/cronjob.yaml", "kubernetes://$(NAMESPACE)", store.url, `"--schedule", "30 2 * * *", `, "", `"--wait", "15m", `, "")
+	cronJob := example("kubernetes/cronjob.yaml", "kubernetes://$(NAMESPACE)", store.url, `"--schedule", "CRON_TZ=Etc/UTC 30 2 * * *", `, "", ` "--wait", "15m",`, "")
 	n.apply(edited(cronJob, edits...))
 	n.start("order-reconcile", "first")
 	j := t.nextJob()

@@ -97,7 +97,7 @@ func runOf(t *testing.T, command string) (r Run) {
 		case name == "attempts":
 			r.Attempts, err = strconv.Atoi(value)
 		case name == "schedule":
-			r.Schedule = value
+			r.Schedule = strings.TrimPrefix(value, "CRON_TZ=Etc/UTC ") // the simulator's default
 		case name == "run-id":
 			r.RunID = strings.TrimPrefix(value, "$")
 		case !slices.Contains(withoutEffect, name):

@@ -36,7 +36,7 @@ const leadTime = 15 * time.Second
 func startFleet(t *trial, s *server) *fleet {
 	f := &fleet{server: s, off: map[*host]bool{}}
 	for _, name := range []string{"a", "b", "c"} {
-		f.hosts = append(f.hosts, startCronHost(t, name, s.url))
+		f.hosts = append(f.hosts, startCronHost(t.newHost(name), s.url))
 	}
 
 	f.hosts[0].sh("lockrun init -b prod --backend-timeout 1m").must()
@@ -52,8 +52,7 @@ func startFleet(t *trial, s *server) *fleet {
 
 // startCronHost starts cron as PID 1, because the fleets have too many hosts to run systemd on
 // each.
-func startCronHost(t *trial, name, store string) *host {
-	h := t.newHost(name)
+func startCronHost(h *host, store string) *host {
 	h.put("/etc/lockrun/config.toml", fmt.Sprintf("[backends.prod]\nurl = %q\npassword_file = %q\n", store, passwordFile))
 	h.put(passwordFile, firstPassword)
 	check(os.Chmod(h.file(passwordFile), 0o600))

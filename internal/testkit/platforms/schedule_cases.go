@@ -11,6 +11,8 @@ import (
 var scheduleCases = []testCase{
 	{"jobs are added, moved, slowed down and retired in a mixed fleet", editedCrontab},
 	{"payments are moved, rolled back and paused while a host is left behind", movedPayments},
+	{"hosts in two time zones pay once on Redis", paymentInTwoZones(startOwnRedis)},
+	{"hosts in two time zones pay once on PostgreSQL", paymentInTwoZones(startOwnPostgres)},
 }
 
 // editedJob is a job whose line changes. Its ticks are minutes since the case's first tick.

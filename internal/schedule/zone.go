@@ -31,9 +31,9 @@ func SameZone(a, b string) bool {
 		return true
 	}
 
-	first, errA := loadZone(a)
-	second, errB := loadZone(b)
-	return errA == nil && errB == nil && sameOffsets(first, second)
+	// Recorded caches the zones, which a report compares for every key.
+	first, second := Recorded("@daily", cmp.Or(a, "UTC")), Recorded("@daily", cmp.Or(b, "UTC"))
+	return first != nil && second != nil && sameOffsets(first.loc, second.loc)
 }
 
 func sameOffsets(a, b *time.Location) bool {

@@ -74,7 +74,10 @@ func TestOneLineInTwoZonesIsNoMove(t *testing.T) {
 	job, r := c.job("b", at6), c.request("b", at6, c.time("2 11:00"))
 	job.Zone, r.Zone = "America/New_York", "America/New_York"
 	testutil.Check(t, c.main().Expect(t.Context(), []core.InstalledJob{job}))
-	testutil.Check(t, c.until("2 11:00").run(r))
+
+	if c.until("2 11:00").run(r) == nil || c.refusals[0].Cause != core.OtherZone || c.entry().Remembered.Schedules != nil {
+		t.Errorf("the refusals are %v, and the key remembers %v", c.refusals, c.entry().Remembered)
+	}
 }
 
 func TestAMoveLosesNoPeriodsRun(t *testing.T) {

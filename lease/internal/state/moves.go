@@ -202,12 +202,15 @@ func (d *Document) LeftBehind(at Moment) (all []core.LeftBehind) {
 // The result has the form of an unfinished run that started at the time of the refusal.
 func (d *Document) LastRefusedTick() (last *backends.Record) {
 	for id, s := range d.Runs {
-		if s.Refused == "" || d.Remembered.IsEarlier(s.zonedSchedule()) || d.twinIsDueLater(id) {
+		if s.Refused == "" || d.Remembered.IsEarlier(s.zonedSchedule()) {
 			continue
 		}
 		if last == nil || cmp.Or(s.Done.Compare(last.StartedAt), cmp.Compare(id, last.RunID)) > 0 {
 			last = &backends.Record{RunID: id, Schedule: s.Schedule, Zone: s.Zone, StartedAt: s.Done}
 		}
+	}
+	if last != nil && d.twinIsDueLater(last.RunID) {
+		return nil
 	}
 	return last
 }

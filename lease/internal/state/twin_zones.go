@@ -85,11 +85,18 @@ func (d *Document) refusingZoneTwin(id string) (twin string) {
 	return twin
 }
 
-// refusedByZone returns the ticks that a twin in another zone has refused, in order. Only such a
-// tick shows that the job has --attempts and is started in both zones.
+// refusedByZone returns each zone's latest refused tick, if a twin in another zone has refused it,
+// in order. Only such a tick shows that the job has --attempts and is started in both zones.
 func (d *Document) refusedByZone() (ids []string) {
+	latest := map[string]string{}
 	for id, runState := range d.Runs {
-		if runState.Refused != "" && d.refusingZoneTwin(id) != "" {
+		if runState.Refused != "" {
+			latest[runState.Zone] = max(latest[runState.Zone], id)
+		}
+	}
+
+	for _, id := range latest {
+		if d.refusingZoneTwin(id) != "" {
 			ids = append(ids, id)
 		}
 	}

@@ -1,6 +1,7 @@
 package crontab
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"slices"
@@ -154,11 +155,15 @@ func (c Cron) refusedField(times string) string {
 	}
 
 	for i, word := range words {
-		word = strings.TrimRightFunc(word, unicode.IsSpace) // cron ignores a no-break space only there
+		// Debian's cron and BusyBox still run a job if a no-break space follows a valid field.
+		if c != Cronie {
+			word = cmp.Or(strings.TrimRightFunc(word, unicode.IsSpace), word)
+		}
 
 		// In cronie, ~ selects a random time. Debian's cron ignores the rest of a field after ~ or
 		// #.
-		unread := c == Cronie && strings.Contains(word, "~") || c == Vixie && strings.IndexAny(word, "~#") > 0
+		isRandom := c == Cronie && strings.Contains(word, "~") && describeUnusual(word) == ""
+		unread := isRandom || (c == Vixie && strings.IndexAny(word, "~#") > 0)
 		if !unread && slices.ContainsFunc(strings.Split(word, ","), fields[i].refuses) {
 			return word
 		}

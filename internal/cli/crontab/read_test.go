@@ -62,3 +62,32 @@ func TestNoBreakSpaceNextToASpaceIsReportedIfCronRejectsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestFieldThatIsOnlyANoBreakSpaceIsRejected(t *testing.T) {
+	for _, cron := range []Cron{Vixie, Cronie, BusyBox} {
+		o := optionsFor(Host{Cron: cron})
+		o.System = true
+
+		_, findings := Wrap("# lockrun: skip\n0 \u00a0 * * * root job", o)
+		if len(findings) != 1 || findings[0].Severity != Risk || !strings.Contains(findings[0].Text, "U+00A0") {
+			t.Errorf("%s: got %v", cron, findings)
+		}
+	}
+}
+
+func TestOnlyCronieRejectsANoBreakSpaceAfterAField(t *testing.T) {
+	for _, cron := range []Cron{Vixie, Cronie, BusyBox} {
+		lines := []string{"*\u00a0 * * * * job", "0 2 * * mon\u00a0 job # lockrun: skip"}
+		if cron == Cronie {
+			lines = append(lines, "0~5\u00a0 * * * * job # lockrun: skip")
+		}
+
+		for _, line := range lines {
+			_, findings := Wrap(line, optionsFor(Host{Cron: cron}))
+			isRejected := len(findings) == 1 && findings[0].Severity == Risk && strings.Contains(findings[0].Text, "U+00A0")
+			if (cron == Cronie && !isRejected) || (cron != Cronie && len(findings) > 0) {
+				t.Errorf("%s, %+q: got %v", cron, line, findings)
+			}
+		}
+	}
+}

@@ -151,6 +151,7 @@ func (a *adoption) adopt(p *plan, line string) string {
 	case p.locked == nil:
 		if p.directive.flags["key"] == nil {
 			directive["key"] = []string{a.newKey(p)}
+			p.addAbout(directive)
 		}
 		a.addNeededOptions(p, directive)
 	case p.restorable():
@@ -200,7 +201,7 @@ func (p *plan) restorable() bool {
 		return false
 	}
 	for name, values := range p.directive.flags { // the line or directive may have been edited
-		edited := !among("key prefix hook exit-code with with-slot", name) && !slices.Equal(values, p.flags[name])
+		edited := !among("key prefix hook exit-code with with-slot", name) && !p.isOmitted(name) && !slices.Equal(values, p.flags[name])
 		if edited || (name == "key" && p.key() != p.prefix+p.directive.flags.Last("key")) {
 			return false
 		}

@@ -28,9 +28,9 @@ var (
 // adoptedName returns the key that --adopt invents for a plain job, without its prefix.
 func (p *plan) adoptedName() string {
 	name, program := readableName(p.script, p.vars)
-	standIn := standInsOf(p.script)[program]
+	standIn := p.adoptedStandIns()[program]
 	if name == "" {
-		name, standIn = p.name, p.nameStandIn
+		name, standIn = p.name, cmp.Or(p.nameStandIn, p.nameReceiver)
 	}
 	if standIn == "" {
 		return name

@@ -27,6 +27,7 @@ type shellLine struct {
 type outsider struct {
 	program   string // only a guess, which may be a secret argument
 	standIn   string // see keyStandInFor
+	receiver  string // see receiverOf
 	firstWord string // names the command in a message
 }
 
@@ -126,6 +127,9 @@ func (r *shellReader) command(words []string) {
 	// The supposed nested line may also be a secret, as in "--sync TOKEN".
 	if isFirst && r.outside != nil && r.outside.program == name {
 		r.outside.standIn = cmp.Or(r.outside.standIn, keyStandInFor(words, at))
+	}
+	if isFirst && r.outside != nil {
+		r.outside.receiver = cmp.Or(receiverOf(words, at, nil), r.outside.receiver)
 	}
 }
 

@@ -213,7 +213,7 @@ func (e *entry) replacing(was *entry) Change {
 
 	c.Detaches = e.locksDetachedWork() && !was.locksDetachedWork()
 	c.NewKey = e.key != "" && (was == nil || was.key == "")
-	c.Adopted = c.NewKey && was != nil && !was.isSkipped() && e.plan.explicitFlags()["about"] == nil
+	c.Adopted = c.NewKey && was != nil && !was.isSkipped() && (e.plan.explicitFlags()["about"] == nil || e.plan.hasAdoptedAbout(e.plan.flags))
 	return c
 }
 
@@ -224,7 +224,7 @@ func (e *entry) change(kind ChangeKind, detail string) Change {
 	}
 
 	c.About, c.Flags = e.plan.flags.Last("about"), e.plan.flags
-	c.generatedAbouts = e.plan.generatedAbouts()
+	c.generatedAbouts = append(e.plan.generatedAbouts(), e.plan.adoptedAbout())
 	if s := e.plan.settings; s != nil && len(s.Backends) > 0 {
 		c.Store = &s.Backends[0]
 	}

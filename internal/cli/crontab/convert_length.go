@@ -2,6 +2,7 @@ package crontab
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 )
 
@@ -9,6 +10,11 @@ import (
 // cron, it also omits the log redirection and then the extras, and returns their text.
 func (p *plan) shortened() (command, omitted string) {
 	extras, redirection := p.extras(), p.logRedirection()
+	if p.hasAdoptedAbout(p.flags) {
+		p = new(*p)
+		p.flags = maps.Clone(p.flags)
+		delete(p.flags, "about")
+	}
 
 	if command = p.text(extras, redirection); len(command) <= maxCommand {
 		return command, ""
@@ -19,6 +25,12 @@ func (p *plan) shortened() (command, omitted string) {
 		command = p.text(nil, "")
 	}
 	return command, strings.TrimSpace(strings.Join(extras, " ") + redirection)
+}
+
+// isOmitted reports whether the converted line may lack the option name of its directive only because
+// shortened removed it.
+func (p *plan) isOmitted(name string) bool {
+	return name == "about" && p.flags[name] == nil && p.hasAdoptedAbout(p.directive.flags)
 }
 
 // checkOmittedAdditions warns if a long line loses more than its description.

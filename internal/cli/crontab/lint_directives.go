@@ -74,7 +74,7 @@ func checkUnappliedOptions(p *plan, _ *jobIndex) string {
 
 	var names []string
 	for name := range requested {
-		if !among("key prefix", name) && !slices.Equal(p.withoutGenerated(name, requested[name]), p.withoutGenerated(name, p.flags[name])) {
+		if !among("key prefix", name) && !p.isOmitted(name) && !slices.Equal(p.withoutGenerated(name, requested[name]), p.withoutGenerated(name, p.flags[name])) {
 			names = append(names, "--"+name)
 		}
 	}

@@ -36,10 +36,11 @@ type job struct {
 	requested config.Flags // common, overridden by the job's directive
 	prefix    string       // the key prefix
 
-	name        string // the first part of a generated key
-	nameStandIn string // "" unless name derives from a word that looks secret; see standInFor
-	shell       shellLine
-	isRefused   bool // a finding already gives a reason why lockrun would refuse the line
+	name         string // the first part of a generated key
+	nameStandIn  string // "" unless name derives from a word that looks secret; see standInFor
+	nameReceiver string // "" unless name derives from an argument; see receiverOf
+	shell        shellLine
+	isRefused    bool // a finding already gives a reason why lockrun would refuse the line
 }
 
 // parseState holds the settings that the preceding lines establish for the next job.
@@ -253,7 +254,7 @@ func (c *converter) readTail(j *job) {
 // way for every cron implementation.
 func (c *converter) readCommand(j *job) {
 	j.shell = readShell(unescape(j.command), j.above, c.Program, c.Commands)
-	j.name, j.nameStandIn = nameOf(j.shell)
+	j.name, j.nameStandIn, j.nameReceiver = nameOf(j.shell)
 
 	if c.Host.Cron.literal() {
 		j.shell = readShell(j.forShell(c.Host.Cron), j.vars, c.Program, c.Commands)

@@ -69,16 +69,16 @@ func (j *job) key(more ...string) string {
 }
 
 // nameOf returns the name of the line's first program, without its extension, for use in a key, and
-// that program's stand-in if it looks secret.
-func nameOf(shell shellLine) (name, standIn string) {
+// that program's stand-in if it looks secret, or its receiver if it is really an argument.
+func nameOf(shell shellLine) (name, standIn, receiver string) {
 	if shell.outside == nil {
-		return "job", ""
+		return "job", "", ""
 	}
 
 	name, _, _ = strings.Cut(strings.ToLower(shell.outside.program), ".")
 	words := strings.FieldsFunc(name, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '_' })
 	if len(words) == 0 {
-		return "job", ""
+		return "job", "", ""
 	}
-	return fmt.Sprintf("%.40s", strings.Join(words, "-")), shell.outside.standIn
+	return fmt.Sprintf("%.40s", strings.Join(words, "-")), shell.outside.standIn, shell.outside.receiver
 }

@@ -24,10 +24,17 @@ var (
 	randomRun    = pattern(`\d.*[\dA-Z]|[A-Z].*\d`)
 )
 
+func isScript(word string) bool {
+	return unicodeNames.script().MatchString(word) || rareScript().MatchString(word)
+}
+
+func isNeverSecret(word string) bool {
+	return isScript(word) || isComputed(word) || explicitPath().MatchString(word)
+}
+
 // looksSecret reports whether word, which follows previous, is more likely a secret than a program.
 func looksSecret(word, previous string) bool {
-	isScript := unicodeNames.script().MatchString(word) || rareScript().MatchString(word)
-	if isScript || isComputed(word) || explicitPath().MatchString(word) {
+	if isNeverSecret(word) {
 		return false
 	}
 
@@ -46,8 +53,8 @@ func standInFor(words []string, at int) string {
 		if !slices.Contains(shellscript.Launchers, name) && !slices.Contains(shellscript.Shells, name) {
 			continue
 		}
-		isScript := pythonModule().MatchString(name + " " + strings.Join(words[i+1:at], " "))
-		if isScript || !looksSecret(words[at], words[at-1]) {
+		isModule := pythonModule().MatchString(name + " " + strings.Join(words[i+1:at], " "))
+		if isModule || !looksSecret(words[at], words[at-1]) {
 			return ""
 		}
 
@@ -74,12 +81,14 @@ func keyStandInFor(words []string, at int) string {
 // standIns maps each supposed program that looks secret to the name that replaces it.
 type standIns map[string]string
 
-func standInsOf(s shellscript.Script) standIns {
+func standInsOf(s shellscript.Script) standIns { return standInsBy(s, standInFor) }
+
+func standInsBy(s shellscript.Script, rule func(words []string, at int) string) standIns {
 	names := standIns{}
 	for _, c := range s.Commands {
 		// The two guesses differ next to an option such as -c, whose value may be a nested line.
 		for _, at := range []int{c.At, shellscript.ProgramIn(c.Words)} {
-			if name := standInFor(c.Words, at); name != "" {
+			if name := rule(c.Words, at); name != "" {
 				names[c.Words[at]] = name
 			}
 		}

@@ -39,6 +39,7 @@ var tokenLines = []struct {
 	{command: "python3 -m 01_load -m " + token, about: "python3", adopted: "python3-HASH"},
 	{command: "bash 1.sh -c " + token, about: "1.sh", adopted: "1-HASH"},
 	{command: "sh -c 'python3 1.py " + token + "'", about: "1.py", adopted: "1-HASH"},
+	{command: "python3 1.py " + token + " (", adopted: "1-HASH"},
 
 	{command: "curl https://get.example/a | bash -s " + token, about: "curl get.example, bash", adopted: "get-example", hasSafeKey: true},
 	{command: "python3 1.py SG." + token, about: "1.py", adopted: "1-HASH", hasSafeKey: true},
@@ -129,7 +130,7 @@ func TestAdoptedJobWithATokenCanMoveIntoAScript(t *testing.T) {
 	}
 }
 
-// The expected values are those of release 1.11.0.
+// The default keys and descriptions are those of release 1.11.0.
 func TestOrdinaryArgumentsKeepTheirKeysAndDescriptions(t *testing.T) {
 	for _, c := range []struct{ command, key, adopted, about string }{
 		{"python3 01_fetch.py", "python3-f6559b10", "python3", ""},
@@ -145,11 +146,11 @@ func TestOrdinaryArgumentsKeepTheirKeysAndDescriptions(t *testing.T) {
 		{"flock -n 1.lock ./job", "flock-4d9a9b9b", "flock", ""},
 		{"nice export2postgresql", "export2postgresql-76114187", "export2postgresql", "export2postgresql"},
 		{"python3 01_x.py --token $TOKEN", "job-9b6cda0f", "job", ""},
-		{"bash 10-backup.sh db01.example.com", "db01-a07b1812", "db01-example-com", "db01.example.com"},
-		{"python3 01_x.py --keyspace shop", "shop-c69125cf", "shop", "shop"},
-		{"python3 01_x.py --sort-key name", "name-0222886a", "name", "name"},
-		{"python3 01_x.py --no-password shop", "shop-1c04dfdc", "shop", "shop"},
-		{"python3 01_x.py postgres://app:pw@db/shop", "shop-976f0bff", "shop", "shop"},
+		{"bash 10-backup.sh db01.example.com", "db01-a07b1812", "10-backup-a07b1812", "db01.example.com"},
+		{"python3 01_x.py --keyspace shop", "shop-c69125cf", "01_x-c69125cf", "shop"},
+		{"python3 01_x.py --sort-key name", "name-0222886a", "01_x-0222886a", "name"},
+		{"python3 01_x.py --no-password shop", "shop-1c04dfdc", "01_x-1c04dfdc", "shop"},
+		{"python3 01_x.py postgres://app:pw@db/shop", "shop-976f0bff", "01_x-976f0bff", "shop"},
 		{"nice /opt/Export2024Postgresql", "export2024postgresql-0a5bc9ec", "export2024postgresql", "/opt/Export2024Postgresql"},
 		{"nice ./Export2024Postgresql", "export2024postgresql-76371f1a", "export2024postgresql", "Export2024Postgresql"},
 		{"python3 Export2024Postgresql.py", "export2024postgresql-8d9cd030", "export2024postgresql", "Export2024Postgresql.py"},

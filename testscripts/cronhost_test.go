@@ -36,6 +36,7 @@ mount --bind bin /usr/local/bin
 mount --bind lib /var/lib
 mount --bind spool /var/spool/cron
 test ! -d zoneinfo || mount --bind zoneinfo /usr/share/zoneinfo
+test ! -d usr-bin || { mount --bind /usr/bin real/bin; mount --bind usr-bin /usr/bin; }
 mount -t tmpfs tmpfs /run
 hostname "$1"
 exec env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin sh -ec "$2"`

@@ -176,10 +176,12 @@ func printFinding(inv *invocation.Invocation, f crontab.Finding) {
 }
 
 func checkCrontab(inv *invocation.Invocation, text string, o crontab.Options) error {
-	o.CronPathLacksLockrun = installed.CronOf(o.Host).LacksProgram("lockrun")
+	file := inputFile(inv)
+	o = installed.CronOf(o.Host).ForCheck(text, file, o, inv.Env)
 
+	// A source file that was installed without conversion runs its jobs without locks.
 	var findings []crontab.Finding
-	if crontab.IsSource(text, o) && !isInstalled(inv, text) {
+	if crontab.IsSource(text, o) && !o.IsInstalled && !isInCronDirectory(file) {
 		_, findings = crontab.Wrap(text, o)
 	} else {
 		findings = crontab.Check(text, o)
@@ -200,22 +202,24 @@ func checkCrontab(inv *invocation.Invocation, text string, o crontab.Options) er
 	return cmp.Or(inv.Print(report.String()), error(invocation.ErrFailed))
 }
 
-// isInstalled reports whether text is a crontab that cron runs. A source file that was installed
-// without conversion runs its jobs without locks.
-func isInstalled(inv *invocation.Invocation, text string) bool {
-	if len(inv.Cfg.Keys) > 0 && inv.Cfg.Keys[0] != "-" {
-		path, _ := filepath.Abs(inv.Cfg.Keys[0])
-		return slices.ContainsFunc([]string{"/etc/cron", "/usr/local/etc/cron", "/var/spool/cron/", "/var/cron/"}, func(start string) bool {
-			return strings.HasPrefix(path, start)
-		})
+// inputFile returns the absolute path of the crontab, or "" for stdin or a pipe such as
+// <(crontab -l).
+func inputFile(inv *invocation.Invocation) string {
+	if len(inv.Cfg.Keys) == 0 || inv.Cfg.Keys[0] == "-" {
+		return ""
 	}
 
-	program, err := installed.FindProgram(inv.Env)
-	if err != nil {
-		return false
+	path, _ := filepath.Abs(inv.Cfg.Keys[0])
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return ""
 	}
-	own, _ := program.Read() // a user who may not read a crontab has none
-	return own.Text == text
+	return path
+}
+
+func isInCronDirectory(path string) bool {
+	return slices.ContainsFunc([]string{"/etc/cron", "/usr/local/etc/cron", "/var/spool/cron/", "/var/cron/"}, func(start string) bool {
+		return strings.HasPrefix(path, start)
+	})
 }
 
 // readCrontab reads the file named on the command line, or stdin.

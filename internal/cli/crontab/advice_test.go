@@ -57,7 +57,7 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, "# lockrun: --key bill\n" + `@daily [ -n "$(ps ax | grep bill | grep -v grep)" ] || bill`,
 			"a script name, key and prefix that the search does not match", keyed("./nightly"), false},
 		{debian, "# lockrun: skip\n" + byHand + "-c a", "on this line only", "# lockrun: skip\n@daily a", false},
-		{debian, byHand + "-c 'logrotate c'", "edit its source file", "# lockrun: skip\n@daily logrotate c", false},
+		{debian, byHand + "-c 'logrotate c'", "edit the source file", "# lockrun: skip\n@daily logrotate c", false},
 		{debian, "@daily lockrun -k k --schedule @daily -- a", "add -b NAME", byHand + "-- a", false},
 		{debian, "@daily lockrun -b prod -k k -- a", "add --schedule '@daily', unless another line has the same key and times", byHand + "-- a", false},
 		{debian, "# lockrun: defaults -b prod\n@daily lockrun -k k -- a", `replace the lockrun call with the job's command, without the quotes that -c needed, and write "# lockrun: --key k"`,
@@ -184,7 +184,7 @@ func TestFollowingAdvice(t *testing.T) {
 	for _, c := range adviceCases(t) {
 		o := optionsFor(c.host)
 		o.ForThisHost = c.advice == "define it"
-		o.CronPathLacksLockrun = c.advice == "full path"
+		o.PathLacksLockrun = func(string) bool { return c.advice == "full path" }
 		if o.ForThisHost || strings.Contains(c.before, " lockrun -") {
 			o.Jobs.Flags = nil
 		}

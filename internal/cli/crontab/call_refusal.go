@@ -55,6 +55,37 @@ func (c *converter) checkStarts(p *plan) {
 	}
 }
 
+// verdict is what lockrun would certainly make of a line's settings on this host.
+type verdict struct {
+	invalidValue string         // the error that checkStarts reports on any host
+	refusal      string         // why this host's configuration would not start the job
+	stores       []config.Store // those that the job would use, as far as they are certain
+}
+
+// otherLockrun matches the required option of an unrelated program that is also called lockrun.
+var otherLockrun = pattern(`lockrun( +-\S+)* +(--lockfile|-L)`)
+
+// verdictOnThisHost checks the settings of a line that calls lockrun, for --apply and --check alike.
+func (p *plan) verdictOnThisHost() verdict {
+	// Starting from nothing, checkStarts finds only what no other config file or variable can cure.
+	c, fresh := &converter{Options: *p.Options}, *p
+	fresh.settingsErr, fresh.stores = nil, nil
+	c.checkStarts(&fresh)
+
+	v := verdict{stores: fresh.stores}
+	switch undefined := slices.IndexFunc(v.stores, config.Store.IsUndefined); {
+	case len(c.findings) > 0:
+		return verdict{invalidValue: c.findings[0].Text}
+	case p.HasOtherSettings != nil && p.HasOtherSettings(p.user):
+		return verdict{}
+	case fresh.settingsErr != nil && !otherLockrun().MatchString(p.locked.command):
+		v.refusal = checkInvalidSettings(&fresh, nil)
+	case undefined >= 0:
+		v.refusal = describeUndefined(v.stores[undefined], "use the same store name in the crontab and in the config file")
+	}
+	return v
+}
+
 // inspect is like config.Inspect, but does not take a computed word before "--" for a stray one,
 // because in "lockrun $OPTIONS -- job" that word stands for options.
 func inspect(subcommands config.Commands, argv []string) (config.Call, error) {

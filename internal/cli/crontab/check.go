@@ -28,7 +28,14 @@ func Check(text string, o Options) []Finding {
 		}
 	}
 
-	c.lint(c.plan(jobs))
+	plans := c.plan(jobs)
+	for _, p := range plans {
+		if p.locked == nil { // the line does not call lockrun, so lockrun cannot refuse it
+			p.settingsErr = nil
+		}
+	}
+
+	c.lint(plans)
 	return c.sorted()
 }
 

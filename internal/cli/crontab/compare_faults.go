@@ -1,6 +1,7 @@
 package crontab
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -54,34 +55,14 @@ func (r *rollout) checkFaults(before []*entry) {
 	}
 }
 
-// otherLockrun matches the required option of an unrelated program that is also called lockrun.
-var otherLockrun = pattern(`lockrun( +-\S+)* +(--lockfile|-L)`)
-
 // whyNotStarted returns the reason why lockrun would certainly refuse e on this host, or "".
 func (e *entry) whyNotStarted() string {
 	if e == nil || e.planOrReboot == nil || e.planOrReboot.locked == nil {
 		return ""
 	}
 
-	// Starting from nothing, checkStarts finds only what no other config file or variable can cure.
-	c, p := &converter{Options: *e.planOrReboot.Options}, *e.planOrReboot
-	p.settingsErr, p.stores = nil, nil
-	c.checkStarts(&p)
-
-	var problem string
-	switch undefined := slices.IndexFunc(p.stores, config.Store.IsUndefined); {
-	case len(c.findings) > 0:
-		return c.findings[0].Text
-	case p.settingsErr != nil && !otherLockrun().MatchString(p.locked.command):
-		problem = checkInvalidSettings(&p, nil)
-	case undefined >= 0:
-		problem = describeUndefined(p.stores[undefined], "use the same store name in the crontab and in the config file")
-	}
-
-	if problem == "" || p.HasOtherSettings != nil && p.HasOtherSettings(p.user) {
-		return ""
-	}
-	return problem
+	v := e.planOrReboot.verdictOnThisHost()
+	return cmp.Or(v.invalidValue, v.refusal)
 }
 
 // hasLockOnLocalJob reports whether converting the installed entry e gives no new lock to a job

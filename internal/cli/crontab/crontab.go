@@ -82,8 +82,13 @@ type Options struct {
 	Jobs     config.Jobs     // options for every job; no line breaks
 	Prefix   string          // prepended to every key
 
-	// CronPathLacksLockrun is set by --check if a shell with cron's default PATH cannot find lockrun.
-	CronPathLacksLockrun bool
+	// IsInstalled is set by --check if this host's cron runs the crontab, and requires IsDenied.
+	IsInstalled bool
+	// IsDenied reports whether the user's jobs certainly lack the permission to read a file.
+	IsDenied func(user, file string) bool
+	// PathLacksLockrun reports whether a job would certainly not find lockrun in the crontab's
+	// PATH, or in cron's own if path is "". It is nil except for --check.
+	PathLacksLockrun func(path string) bool
 
 	// Source is the file that was converted, if the new crontab of [Compare] came from one.
 	Source string

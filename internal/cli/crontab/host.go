@@ -58,10 +58,12 @@ type Host struct {
 	account    func(string) bool // reports whether a user exists; may be nil
 }
 
+var standardDirs = []string{"/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"}
+
 // ThisHost inspects the local host. It searches for programs in path, a PATH-style list, and then
 // in the standard system directories.
 func ThisHost(path string) Host {
-	h := Host{dirs: append(filepath.SplitList(path), "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")}
+	h := Host{dirs: append(filepath.SplitList(path), standardDirs...)}
 	known := map[string]bool{}
 	h.account = func(name string) bool {
 		if _, cached := known[name]; !cached {

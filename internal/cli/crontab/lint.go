@@ -123,6 +123,9 @@ func (c *converter) lint(plans []*plan) {
 			c.checkStarts(p)
 		}
 	}
+	if c.IsInstalled {
+		c.checkDeadLines(linted)
+	}
 
 	var rereads []*plan
 	if c.adopting {
@@ -161,17 +164,29 @@ func (c *converter) lint(plans []*plan) {
 		}
 
 		text := strings.Join(list, "; also, ")
-		if p.isConverted() && (strings.Contains(text, markSkip) || strings.Contains(text, `"# lockrun: --`)) {
-			text += editSourceOrCall
+		if p.isConverted() {
+			text += editSourceOrCall(text)
 		}
 		c.warn(p.line, text)
 	}
 }
 
-// editSourceOrCall completes advice to add a directive, which does not change a line that calls
-// lockrun. A hand-written line with -c cannot be told from a converted one.
-const editSourceOrCall = `; this line already calls lockrun, so edit its source file if --apply installed the line; otherwise, ` +
-	`pass any options to lockrun directly, and on a "skip" line, replace the lockrun call with the job's command, without the quotes that -c needed`
+// editSourceOrCall returns the text that completes advice to add a directive, which does not change
+// a line that calls lockrun. A hand-written line with -c cannot be told from a converted one.
+func editSourceOrCall(advice string) string {
+	var edits []string
+	if strings.Contains(advice, `"# lockrun: --`) {
+		edits = append(edits, "pass the options to lockrun directly")
+	}
+	if strings.Contains(advice, markSkip) {
+		edits = append(edits, `on a "skip" line, replace the lockrun call with the job's command, without the quotes that -c needed`)
+	}
+
+	if edits == nil {
+		return ""
+	}
+	return "; edit the source file if --apply installed the line; otherwise, " + strings.Join(edits, ", and ")
+}
 
 func lineNumbers(lines []int) string {
 	const most = 20

@@ -53,8 +53,9 @@ func (p *plan) missesDefaults() bool {
 }
 
 func checkMissingStore(p *plan, _ *jobIndex) string {
-	// checkUnappliedOptions reports a --backend that is requested but not in the line.
-	if !p.gaps.store || p.missesDefaults() || p.requested["backend"] != nil {
+	// checkUnappliedOptions reports a --backend that is requested but not in the line. A line that
+	// lockrun refuses runs on no host.
+	if !p.gaps.store || p.missesDefaults() || p.requested["backend"] != nil || (p.isDead && p.settingsErr != nil) {
 		return ""
 	}
 	return "neither this crontab line nor a config file on this host specifies a shared store, so every host would run the job; add -b NAME"

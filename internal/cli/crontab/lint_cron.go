@@ -52,20 +52,14 @@ func checkUserColumn(p *plan, _ *jobIndex) string {
 	return ""
 }
 
-var bareLockrun = pattern(`^(cd\s[^;&|]*(&&|;)\s*)?lockrun(\s|$)`)
-
 // checkBareLockrun warns about a line that cron's shell cannot run, because lockrun is installed
-// outside cron's PATH. Another SHELL, or BASH_ENV, may extend that PATH.
+// outside cron's PATH. Only checkDeadLines examines a crontab's own PATH or SHELL, which may suit
+// another host.
 func checkBareLockrun(p *plan, _ *jobIndex) string {
-	isSet := func(name string) bool {
-		_, found := p.vars.lookup(name)
-		return found
-	}
-
-	if !p.CronPathLacksLockrun || !bareLockrun().MatchString(cmp.Or(p.locked, p.job).command) || isSet("PATH") || isSet("SHELL") || isSet("BASH_ENV") {
+	if p.isDead || p.vars.has("PATH") || p.vars.has("SHELL") || !p.lacksBareLockrun() || p.firstProgram() != "lockrun" {
 		return ""
 	}
-	return "lockrun is not in the PATH that this host's cron gives to jobs, so the shell would not find it; write lockrun's full path, such as /usr/local/bin/lockrun"
+	return notInPath + "; write lockrun's full path, such as /usr/local/bin/lockrun"
 }
 
 var (

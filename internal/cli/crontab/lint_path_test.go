@@ -8,7 +8,7 @@ import (
 func TestBareLockrunOutsideCronsPath(t *testing.T) {
 	const call = "lockrun -b prod -k k --schedule @daily -- job"
 	o := options
-	o.CronPathLacksLockrun = true
+	o.PathLacksLockrun = func(string) bool { return true }
 
 	for text, want := range map[string]int{
 		"@daily " + call:                                       1,
@@ -26,6 +26,7 @@ func TestBareLockrunOutsideCronsPath(t *testing.T) {
 		"@daily bash -lc '" + call + "'":        0,
 		"@daily lockrun-report # lockrun: skip": 0,
 		"PATH=/usr/local/bin\n@daily " + call:   0,
+		"SHELL=/bin/sh\n@daily " + call:         0,
 		"SHELL=/bin/zsh\n@daily " + call:        0,
 		"BASH_ENV=/etc/profile\n@daily " + call: 0,
 	} {
@@ -45,5 +46,18 @@ func TestAdviceForAHandWrittenLineNeedsNoSourceFile(t *testing.T) {
 	}
 	if findings := Check("# lockrun: skip\n@daily certbot renew", options); len(findings) > 0 {
 		t.Errorf("after the advice, got %v", findings)
+	}
+}
+
+func TestAdviceForALockrunLineMentionsOnlyWhatItAdvises(t *testing.T) {
+	for command, want := range map[string]struct{ skip, options bool }{
+		"php artisan schedule:run":                {options: true},
+		"certbot renew":                           {skip: true},
+		"certbot renew; php artisan schedule:run": {skip: true, options: true},
+	} {
+		got := reportOf(Check("@daily /opt/lockrun -b prod -k k --schedule @daily -c '"+command+"'", options))
+		if strings.Contains(got, `"skip" line`) != want.skip || strings.Contains(got, "lockrun directly") != want.options || !strings.Contains(got, "source file") {
+			t.Errorf("%s: got %s", command, got)
+		}
 	}
 }

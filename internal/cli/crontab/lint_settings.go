@@ -13,7 +13,7 @@ import (
 
 // checkInvalidSettings warns if lockrun would refuse the line's settings.
 func checkInvalidSettings(p *plan, _ *jobIndex) string {
-	if p.settingsErr == nil {
+	if p.settingsErr == nil || p.isDead {
 		return ""
 	}
 	return wouldNotStart + ui.OneLine(withoutSecrets(p.settingsErr.Error())) + " (assuming this host's configuration)"

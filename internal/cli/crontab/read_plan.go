@@ -30,6 +30,7 @@ type plan struct {
 	settings    *config.Input
 	settingsErr error          // why lockrun would reject the settings
 	stores      []config.Store // as far as they are known
+	isDead      bool           // checkDeadLines has reported why the job cannot start
 	script      shellscript.Script
 	claim       claim
 }

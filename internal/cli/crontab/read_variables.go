@@ -106,6 +106,11 @@ func (v *variables) get(name string) string {
 	return value
 }
 
+func (v *variables) has(name string) bool {
+	_, isSet := v.lookup(name)
+	return isSet
+}
+
 // all returns the variables as a map. Its cost is linear in the crontab's number of variables.
 func (v *variables) all() map[string]string {
 	all := map[string]string{}

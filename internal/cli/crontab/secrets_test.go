@@ -28,7 +28,11 @@ func TestRefusalOmitsSecrets(t *testing.T) {
 		"LOCKRUN_SCHEDULE=0 2 * * * LOCKRUN_BACKEND=" + url + "\n0 2 * * * lockrun -k a -- job":      `LOCKRUN_SCHEDULE "..." is not a cron expression`,
 		"LOCKRUN_SCHEDULE=0 2 * * * LOCKRUN_BACKEND=" + url + "\n@reboot nice lockrun -k a -- ./job": `LOCKRUN_SCHEDULE "..." is not a cron expression`,
 	} {
-		if report := reportOf(Check(text, o)); strings.Contains(report, "hunter2") || !strings.Contains(report, want) {
+		findings := Check(text, o)
+		if !strings.Contains(text, "lockrun") { // only the converted line would be refused
+			_, findings = Wrap(text, o)
+		}
+		if report := reportOf(findings); strings.Contains(report, "hunter2") || !strings.Contains(report, want) {
 			t.Errorf("%s\ngot  %swant %s", text, report, want)
 		}
 	}

@@ -72,16 +72,11 @@ func detachedWork(changes []crontab.Change) (objections []objection) {
 
 // hasOtherSettings returns the function for [crontab.Options.HasOtherSettings].
 func hasOtherSettings(inv *invocation.Invocation, old installed.Crontab, o crontab.Options) func(string) bool {
-	cron, known := installed.CronOf(o.Host), map[string]bool{}
+	cron := installed.CronOf(o.Host)
 
 	// A file that this host's cron does not read may be meant for another host.
-	isForOtherHost := inv.Cfg.To != "" && !cron.File(old.Path, inv.Env).IsRead()
-
-	return func(user string) bool {
-		if _, cached := known[user]; !cached {
-			account, _ := installed.AccountOf(user, inv.Env) // cron's environment rarely depends on it
-			known[user] = isForOtherHost || cron.MayConfigure(account, old, inv.Env)
-		}
-		return known[user]
+	if inv.Cfg.To != "" && !cron.File(old.Path, inv.Env).IsRead() {
+		return func(string) bool { return true }
 	}
+	return cron.OtherSettings(old, inv.Env)
 }

@@ -1,6 +1,8 @@
 package installed
 
 import (
+	"cmp"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -81,14 +83,14 @@ func (c Cron) defaultPath() string {
 	return "/usr/bin:/bin"
 }
 
-// LacksProgram reports whether the cron is Debian's or cronie, and a job that sets no PATH would
-// certainly not find the program name.
-func (c Cron) LacksProgram(name string) bool {
-	hasFixedPath := c.OS == "linux" && (c.Kind == crontab.Vixie || c.Kind == crontab.Cronie) && !c.inheritsPath()
+// LacksProgram reports whether the cron is Debian's or cronie, and a job would certainly not find
+// the program name. path is the PATH that the crontab sets, or "".
+func (c Cron) LacksProgram(name, path string) bool {
+	hasKnownPath := c.OS == "linux" && (c.Kind == crontab.Vixie || c.Kind == crontab.Cronie) && (path != "" || !c.inheritsPath())
 
-	return hasFixedPath && !slices.ContainsFunc(filepath.SplitList(c.defaultPath()), func(dir string) bool {
+	return hasKnownPath && !slices.ContainsFunc(filepath.SplitList(cmp.Or(path, c.defaultPath())), func(dir string) bool {
 		_, err := os.Stat(c.path(filepath.Join(dir, name)))
-		return err == nil
+		return !errors.Is(err, os.ErrNotExist) // the job's user may have access that the caller lacks
 	})
 }
 
@@ -181,4 +183,24 @@ func (c Cron) MayConfigure(a Account, in Crontab, callerEnv []string) bool {
 	return v.Warning != "" || slices.ContainsFunc(v.Env(), func(pair string) bool {
 		return strings.HasPrefix(pair, "LOCKRUN_") || strings.HasPrefix(pair, "XDG_CONFIG_HOME=")
 	})
+}
+
+// OtherSettings returns the function for [crontab.Options.HasOtherSettings].
+func (c Cron) OtherSettings(in Crontab, callerEnv []string) func(user string) bool {
+	return cached(func(user string) bool {
+		account, _ := AccountOf(user, callerEnv) // cron's environment rarely depends on it
+		return c.MayConfigure(account, in, callerEnv)
+	})
+}
+
+// cached remembers the results of test, because a crontab can have thousands of similar lines.
+func cached[K comparable](test func(K) bool) func(K) bool {
+	results := map[K]bool{}
+
+	return func(key K) bool {
+		if _, isKnown := results[key]; !isKnown {
+			results[key] = test(key)
+		}
+		return results[key]
+	}
 }

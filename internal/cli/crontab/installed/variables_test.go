@@ -115,8 +115,14 @@ func TestLacksProgram(t *testing.T) {
 		"no cron":           {hostWith(t, "", "linux", local...), false},
 		"macOS":             {hostWith(t, crontab.Vixie, "darwin", local...), false},
 	} {
-		if got := c.cron.LacksProgram("lockrun"); got != c.want {
+		if got := c.cron.LacksProgram("lockrun", ""); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
+	}
+
+	// A crontab's PATH also replaces the one that a daemon passes on.
+	inherits := hostWith(t, crontab.Cronie, "linux", append(local, "etc/sysconfig/crond", "CRONDARGS=-P\n")...)
+	if !inherits.LacksProgram("lockrun", "/usr/bin:/bin") || inherits.LacksProgram("lockrun", "/bin:/usr/local/bin") {
+		t.Error("the crontab's PATH is ignored")
 	}
 }

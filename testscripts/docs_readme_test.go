@@ -25,7 +25,7 @@ func (d *document) readme() {
 		return func() { testutil.WriteFile(d.t, d.home("installed"), crontab, 0o600) }
 	}
 	d.setups = map[string]func(){
-		"prefixed": install(strings.Join(blocksOf(d.t, d.name, "crontab"), "")),
+		"prefixed": install(withTestBinary(strings.Join(blocksOf(d.t, d.name, "crontab"), ""))),
 		"plain":    install("0 2 * * * ./job\n"),
 	}
 

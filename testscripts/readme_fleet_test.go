@@ -118,8 +118,11 @@ func (f *readmeFleet) start(h *host, line readmeLine) *run {
 
 	shell := *h
 	shell.binary = "bash"
-	return shell.start("-c", strings.NewReplacer("/usr/local/bin", binDir, "/mnt/backup", f.shared.dir).Replace(command))
+	return shell.start("-c", strings.ReplaceAll(withTestBinary(command), "/mnt/backup", f.shared.dir))
 }
+
+// withTestBinary makes the manual's crontab lines call the lockrun that is being tested.
+func withTestBinary(lines string) string { return strings.ReplaceAll(lines, "/usr/local/bin", binDir) }
 
 // startJob starts the line on h, and waits until its job is running.
 func (f *readmeFleet) startJob(h *host, line readmeLine) *run {

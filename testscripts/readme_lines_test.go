@@ -122,7 +122,7 @@ func TestReadmeCheckAcceptsOnlyAMarkedLocalJob(t *testing.T) {
 	marker := firstMatch(t, readRepo(t, "README.md"), "omit lockrun, and write `(.*?)` above its line")
 
 	const local = "0 4 * * * certbot renew\n"
-	lines := strings.Join(blocksOf(t, "README.md", "crontab"), "")
+	lines := withTestBinary(strings.Join(blocksOf(t, "README.md", "crontab"), ""))
 
 	testutil.WriteFile(t, h.file("installed"), lines+local, 0o600)
 	h.bash(check).wants(1)

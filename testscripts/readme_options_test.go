@@ -161,7 +161,7 @@ func TestReadmeOptionsAreAccepted(t *testing.T) {
 		for _, line := range readmeLines(t) {
 			crontab += line.with(options)
 		}
-		testutil.WriteFile(t, h.file("installed"), string(crontab), 0o600)
+		testutil.WriteFile(t, h.file("installed"), withTestBinary(string(crontab)), 0o600)
 		h.bash(check).wants(0).silent()
 
 		testutil.WriteFile(t, h.file("installed"), "0 2 * * * ./job.sh\n", 0o600)

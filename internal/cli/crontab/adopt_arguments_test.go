@@ -101,7 +101,7 @@ func TestAdoptedDescriptionSurvivesAnotherAdoption(t *testing.T) {
 		}
 	}
 
-	// --apply must still refuse a key that another job uses, but not this job's earlier description.
+	// --apply must still refuse another job's key, but accept this job's earlier description.
 	if changes, _ := Compare(plain, converted, bare()); !changes[0].Adopted || !changes[0].IsDescribedAs("hunter2") || changes[0].IsDescribedAs("other") {
 		t.Errorf("got %+v", changes[0])
 	}

@@ -65,7 +65,7 @@ type verdict struct {
 // otherLockrun matches the required option of an unrelated program that is also called lockrun.
 var otherLockrun = pattern(`lockrun( +-\S+)* +(--lockfile|-L)`)
 
-// verdictOnThisHost checks the settings of a line that calls lockrun, for --apply and --check alike.
+// verdictOnThisHost checks the settings of a line that calls lockrun, for --apply and --check.
 func (p *plan) verdictOnThisHost() verdict {
 	// Starting from nothing, checkStarts finds only what no other config file or variable can cure.
 	c, fresh := &converter{Options: *p.Options}, *p

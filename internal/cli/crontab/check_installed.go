@@ -38,8 +38,8 @@ func (c *converter) checkDeadLines(plans []*plan) {
 
 const notInPath = "lockrun is not in the PATH that this host's cron gives to jobs, so the shell would not find it"
 
-// whyNotFound returns the problem and its remedy if the line begins with a lockrun that cron's shell
-// would not find, or else "".
+// whyNotFound returns the problem and its remedy if the line begins with a lockrun that cron's
+// shell would not find, or else "".
 func (p *plan) whyNotFound() string {
 	var problem string
 

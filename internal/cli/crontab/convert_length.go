@@ -27,8 +27,8 @@ func (p *plan) shortened() (command, omitted string) {
 	return command, strings.TrimSpace(strings.Join(extras, " ") + redirection)
 }
 
-// isOmitted reports whether the converted line may lack the option name of its directive only because
-// shortened removed it.
+// isOmitted reports whether the converted line may lack the option name of its directive only
+// because shortened removed it.
 func (p *plan) isOmitted(name string) bool {
 	return name == "about" && p.flags[name] == nil && p.hasAdoptedAbout(p.directive.flags)
 }

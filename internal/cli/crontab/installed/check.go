@@ -66,8 +66,8 @@ func missesOwnConfig(env []string) bool {
 	return err == nil && !crontab.SameFile(jobs, filepath.Join(config.Variable(env, "HOME"), file))
 }
 
-// matchesProcess reports whether this process runs as the account and has all of its groups. A shell
-// lacks any group that its user has joined since logging in, but cron's jobs have that group.
+// matchesProcess reports whether this process runs as the account and has all of its groups. A
+// shell lacks any group that its user has joined since logging in, but cron's jobs have it.
 func (a Account) matchesProcess() bool {
 	if a.IsOther() {
 		return false

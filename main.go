@@ -51,7 +51,7 @@ import (
 )
 
 func main() {
-	cmdline.Overwrite(maskArgument)
+	cmdline.Overwrite(maskArgument, config.MaskReportURLs)
 	silenceLibraries()
 
 	inv := newInvocation(invocation.IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}, drivers.Open)

@@ -42,6 +42,28 @@ func MaskArgument(arg string, isStore func(scheme string) bool) string {
 	return scheme + "://" + secret.CoverParameters(rest)
 }
 
+// MaskReportURLs replaces each byte after "://" with "x" in the values of --ping, --pushgateway and
+// --trace, because any part of such a URL may be a token. The URLs remain valid. It also covers the
+// job's arguments, because the job may be another lockrun.
+func MaskReportURLs(args []string) {
+	for i := 1; i < len(args); i++ {
+		start, rest, isURL := strings.Cut(args[i], "://")
+		if !isURL {
+			continue
+		}
+
+		// A word that begins with a dash is no value: in "--about --ping --backend=URL", the store's
+		// URL must stay readable for lockrun status --mine.
+		flag := args[i-1]
+		if strings.HasPrefix(start, "-") {
+			flag, _, _ = strings.Cut(start, "=")
+		}
+		if name := strings.TrimLeft(flag, "-"); name != flag && lists("ping pushgateway trace", name) {
+			args[i] = start + "://" + secret.Cover(rest)
+		}
+	}
+}
+
 // BlankCommand returns a run's command line, without the program name, with blanks in place of the
 // job's command and the text of --about. c must have been read from that line, which remains valid.
 func (c *Config) BlankCommand(args []string) []string {

@@ -24,6 +24,21 @@ func TestMaskArgument(t *testing.T) {
 	}
 }
 
+func TestMaskReportURLs(t *testing.T) {
+	// Each WORD must be covered, and nothing else.
+	for _, line := range []string{
+		"--ping https://WORD --trace=http://WORD -pushgateway http://WORD -b redis://host",
+		"--key a -- lockrun --key b --ping https://WORD -- curl https://host",
+		"--about --ping --backend=redis://host", "--key ping redis://host", "--ping=none https://host", "--pings https://host", "--ping",
+	} {
+		args := strings.Fields("lockrun " + line)
+		MaskReportURLs(args)
+		if got, want := strings.Join(args[1:], " "), strings.ReplaceAll(line, "WORD", "xxxx"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestBlankCommand(t *testing.T) {
 	// Each word in capitals must become blank, and nothing else.
 	for _, line := range []string{

@@ -12,9 +12,9 @@ import (
 const originalName = "lockrun-arguments"
 
 // Original returns the command line with which a process was started, even if the process has
-// called [Overwrite]. Arguments that [Hide] has edited may be returned as they are visible, and so
-// is everything for a user who may not read the process's environment. The result has at least one
-// word, which is empty if the process has exited.
+// called [Overwrite]. Arguments that were erased or hidden may be returned as they are visible, and
+// so is everything for a user who may not read the process's environment. The result has at least
+// one word, which is empty if the process has exited.
 func Original(pid int) []string {
 	// Read the visible version first. If it is already overwritten, the memory file is complete.
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))

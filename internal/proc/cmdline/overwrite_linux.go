@@ -17,10 +17,13 @@ var (
 	masked []string
 )
 
-// Overwrite makes ps show mask(arg) for each argument of this process. mask must preserve the
-// length. os.Args keeps its values, but a string that was taken from it earlier may change, so call
+// Overwrite makes ps show mask(arg) for each argument of this process, and then lets erase edit
+// those arguments in place. [Original] can undo mask, but not necessarily erase, which therefore
+// needs no memory file. Both functions must preserve the lengths.
+//
+// os.Args keeps its values, but a string that was taken from it earlier may change, so call
 // Overwrite first in main.
-func Overwrite(mask func(arg string) string) {
+func Overwrite(mask func(arg string) string, erase func(args []string)) {
 	for i, visible := range os.Args {
 		os.Args[i] = strings.Clone(visible)
 		memory = append(memory, unsafe.Slice(unsafe.StringData(visible), len(visible)))
@@ -29,8 +32,9 @@ func Overwrite(mask func(arg string) string) {
 
 	if !slices.Equal(masked, os.Args) {
 		keepOriginal()
-		show(masked)
 	}
+	erase(masked)
+	show(masked)
 }
 
 // Hide makes ps show edit(args) until reveal is called, where args are the visible arguments without

@@ -210,7 +210,7 @@ func (t *Tail) keepEndOf(f *file) {
 	go func(size int) {
 		defer f.reader.Close()
 		read <- f.readEnd(size)
-	}(t.kept.size)
+	}(t.kept.intake())
 
 	var end fileTail
 	select {
@@ -233,7 +233,7 @@ func (t *Tail) SoFar() string {
 
 	all := from.kept.clone()
 	for _, f := range from.files {
-		all.addFile(f.stream, f.readEnd(all.size).text)
+		all.addFile(f.stream, f.readEnd(all.intake()).text)
 	}
 
 	if t.current.Load() != from { // Collect may have added a file to the buffer, or closed it

@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -87,6 +88,12 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 		return e
 	}
 
+	mayBeSentinel := strings.Contains(text, "unknown command") || strings.Contains(text, noPasswordNeeded)
+	if mayBeSentinel && s.kind != "sentinel" && s.isSentinel(ctx, addr) {
+		e.Remedy, e.Permanent = "the server is a Sentinel, so use redis+sentinel:// (rediss+sentinel:// for TLS)", true
+		return e
+	}
+
 	for _, a := range advice {
 		if strings.Contains(text, a.says) {
 			e.Remedy, e.Permanent = a.remedy, a.permanent
@@ -94,4 +101,14 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 		}
 	}
 	return e
+}
+
+// isSentinel reports whether the server at addr is a Sentinel. It uses a separate connection,
+// because a Sentinel rejects SELECT, and often lacks the master's password.
+func (s *Store) isSentinel(ctx context.Context, addr string) bool {
+	probe := newClient(login{url: s.login.url, optional: true}, s.servers.TLSConfig, backends.Options{Timeout: s.servers.ReadTimeout})
+	defer probe.close()
+
+	got, err := probe.call(ctx, addr, []any{"INFO", "sentinel"})
+	return err == nil && strings.Contains(fmt.Sprint(got[0]), "sentinel_masters:")
 }

@@ -65,6 +65,10 @@ func Do(inv *invocation.Invocation) error {
 
 	for _, command := range commands {
 		if command.row.Name == inv.Cfg.Subcommand && command.do != nil {
+			if err := checkDefaultStore(command.row, inv); err != nil {
+				return err
+			}
+
 			result := command.do(inv)
 			if mayBeMistyped(command.row, inv.Cfg, result) {
 				hintAtKeys(inv)

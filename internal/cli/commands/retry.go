@@ -177,6 +177,9 @@ func runIDOption(id string) string {
 	return " --run-id " + id
 }
 
+// errOwnCrontab marks a failure to read the user's own crontab.
+var errOwnCrontab = errors.New("your crontab")
+
 // installedLines returns the lines that have a key, from all crontabs that the user can read.
 func installedLines(inv *invocation.Invocation) (all []cronLine, leftOut []error) {
 	host := crontab.ThisHost(config.Variable(inv.Env, "PATH"))
@@ -187,7 +190,7 @@ func installedLines(inv *invocation.Invocation) (all []cronLine, leftOut []error
 		own, err := program.Read()
 		crontabs = slices.Insert(crontabs, 0, own)
 		if err != nil {
-			leftOut = append(leftOut, fmt.Errorf("your crontab: %w", err))
+			leftOut = append(leftOut, fmt.Errorf("%w: %w", errOwnCrontab, err))
 		}
 	}
 

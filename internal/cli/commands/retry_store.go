@@ -24,10 +24,7 @@ func checkStoreOf(inv *invocation.Invocation, l cronLine, vars installed.Variabl
 	inLine := l.Flags["backend"] != nil
 	inCrontab := l.Variables()["LOCKRUN_BACKEND"]
 	named := inLine || (inCrontab != "" && inCrontab == vars.Values["LOCKRUN_BACKEND"])
-
-	configFile := l.Flags.Last("config")
-	findsConfig := configFile == "" || (l.Literal("config") && filepath.IsAbs(configFile))
-	readable := l.Literal("backend") && (inLine || (findsConfig && l.CallsDirectly()))
+	readable := l.showsStores()
 
 	switch {
 	case named && !flagged:
@@ -61,6 +58,14 @@ func checkStoreOf(inv *invocation.Invocation, l cronLine, vars installed.Variabl
 		return fmt.Errorf("%s does not specify a store, and %s; %s", l, vars.Warning, nameIt)
 	}
 	return nil
+}
+
+// showsStores reports whether the stores of l can be determined without running the line.
+func (l cronLine) showsStores() bool {
+	configFile := l.Flags.Last("config")
+	findsConfig := configFile == "" || (l.Literal("config") && filepath.IsAbs(configFile))
+
+	return l.Literal("backend") && (l.Flags["backend"] != nil || (findsConfig && l.CallsDirectly()))
 }
 
 // isAmong reports whether st is one of a crontab line's stores. If the line's configuration files

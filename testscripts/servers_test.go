@@ -83,6 +83,7 @@ func TestServers(t *testing.T) {
 		h := newHost(t, "sqlite://"+t.TempDir()+"/db", "")
 		h.binary = program
 		h.checkTick("tick")
+		h.sub("run id", (*host).checkRunIDReports)
 		h.checkNoFutureDates(yearAhead, yearAhead) // the host's clock is the store's
 	})
 	for name, start := range stores {
@@ -94,6 +95,7 @@ func TestServers(t *testing.T) {
 			h.lockrun(0, "init")
 			h.sub("wrong clocks", (*host).checkWrongClocks)
 			h.sub("failover", (*host).checkFailover)
+			h.sub("run id", (*host).checkRunIDReports)
 			h.checkSlowNetwork(s.proxy)
 			if !s.volatile {
 				c := h.hold("restart", 0, "--ttl", "5m", "--heartbeat", "100ms")

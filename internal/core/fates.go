@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 // Fate is the state of a tick that has not run to completion. Completed ticks have their run's
@@ -54,7 +55,7 @@ func (e *Entry) Missed() (all []backends.Record) {
 			continue
 		}
 
-		reason := "no host started this tick"
+		reason := missedTick
 		if s.Ticks > 1 {
 			reason = fmt.Sprintf("no host started %d ticks, the last at %s", s.Ticks, s.Last.Format(time.RFC3339))
 		}
@@ -64,4 +65,20 @@ func (e *Entry) Missed() (all []backends.Record) {
 	}
 
 	return all
+}
+
+const missedTick = "no host started this tick"
+
+// OnlyTick returns the record of tick alone if r is a record of [Entry.Missed] that includes tick.
+// Otherwise it returns r.
+func OnlyTick(r backends.Record, tick time.Time) backends.Record {
+	if r.Outcome != backends.Missed || tick.Before(r.StartedAt) || tick.After(r.EndedAt) {
+		return r
+	}
+
+	if cron := schedule.Recorded(r.Schedule, r.Zone); cron != nil && cron.Has(tick) {
+		r.RunID, r.StartedAt, r.EndedAt = schedule.RunID(tick), tick.UTC(), tick.UTC()
+		r.Ticks, r.Reason = 1, missedTick
+	}
+	return r
 }

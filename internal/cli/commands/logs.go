@@ -17,15 +17,20 @@ var logsRow = &config.Command{
 		"the newest output snapshot (see --live-output). Exits 1 if there is no output.",
 
 	Access:  config.Reads,
-	Options: "token latest",
-	Check:   checkLogs,
+	Options: "run-id token latest", FlagsOnly: "run-id",
+	Variants: map[string]config.Variant{
+		"run-id": {Help: "show the newest output of this run id or tick"},
+	},
+	Check: checkLogs,
 }
 
 func checkLogs(in *config.Input) {
 	switch {
 	case in.Latest && in.Flagged("token"):
 		in.Reject("--latest and --token each select a run; use only one of them")
-	case in.Latest:
+	case in.RunID != "" && (in.Latest || in.Flagged("token")):
+		in.Reject("--run-id cannot be combined with --token or --latest, because each selects a run; use only one of them")
+	case in.Latest, in.RunID != "":
 		in.Token = 0 // the flag overrides LOCKRUN_TOKEN
 	}
 }
@@ -33,7 +38,7 @@ func checkLogs(in *config.Input) {
 // doLogs prints a run's output on stdout, and identifies the run on stderr.
 func doLogs(inv *invocation.Invocation) error {
 	return show(inv, partialOK, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
-		log, err := terminal.FindLog(ctx, from, terminal.LogQuery{Key: cfg.Keys[0], Token: cfg.Token, Latest: cfg.Latest})
+		log, err := terminal.FindLog(ctx, from, terminal.LogQuery{Key: cfg.Keys[0], Token: cfg.Token, Latest: cfg.Latest, RunID: cfg.RunID})
 		if err != nil {
 			return false, err
 		}

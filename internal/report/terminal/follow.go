@@ -19,8 +19,8 @@ import (
 // cancelled or stdout fails. It returns a store error if the initial read fails or the error is
 // permanent. After other errors it prints a warning and retries.
 func Follow(ctx context.Context, from survey.Source, cfg *config.Config, p *Page, printer Printer) error {
-	f := &follower{from: from, initial: map[uint64]backends.Outcome{}}
-	past, err := f.start(ctx, cfg)
+	f := &follower{from: from, run: newRunFilter(cfg.RunID), initial: map[uint64]backends.Outcome{}}
+	past, err := f.start(ctx, cfg, printer)
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func Follow(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 	return nil
 }
 
-// Printer receives the outage and recovery messages of [Follow] and [Watch].
+// Printer receives the messages that accompany a report, such as those about an outage.
 type Printer interface {
 	Warn(format string, a ...any)
 	Notice(format string, a ...any)
@@ -74,6 +74,7 @@ func (o *outage) note(err error) {
 type follower struct {
 	from      survey.Source
 	query     backends.Query
+	run       *runFilter
 	feed      survey.Feed
 	gaps      survey.Gaps
 	initial   map[uint64]backends.Outcome // records printed by start, which the feed may deliver later
@@ -84,7 +85,7 @@ type follower struct {
 
 // start returns the initial records, oldest first. It polls the feed before reading them, so that
 // no record written in between is missed.
-func (f *follower) start(ctx context.Context, cfg *config.Config) (past []backends.Record, err error) {
+func (f *follower) start(ctx context.Context, cfg *config.Config, printer Printer) (past []backends.Record, err error) {
 	f.query, err = queryOf(ctx, f.from, cfg)
 	if err != nil {
 		return nil, err
@@ -98,7 +99,7 @@ func (f *follower) start(ctx context.Context, cfg *config.Config) (past []backen
 	}
 	f.feed.First = survey.Everything
 
-	past, err = survey.Collect(recordsOf(ctx, f.from, cfg, f.query))
+	past, err = survey.Collect(recordsOf(ctx, f.from, cfg, f.query, f.run, printer))
 	for _, r := range past {
 		f.initial[survey.ID(&r)] = r.Outcome
 		f.gaps.MarkReported(r)
@@ -111,7 +112,7 @@ func (f *follower) start(ctx context.Context, cfg *config.Config) (past []backen
 // poll returns the new records, oldest first. It may return both records and an error.
 func (f *follower) poll(ctx context.Context) (records []backends.Record, err error) {
 	err = f.feed.Poll(ctx, f.from, func(e *core.Entry, news []survey.News) {
-		for _, gap := range f.gaps.News(e) {
+		for _, gap := range f.newGaps(e) {
 			if f.query.Matches(gap) {
 				records = append(records, gap)
 			}
@@ -130,10 +131,26 @@ func (f *follower) poll(ctx context.Context) (records []backends.Record, err err
 		records = append(records, acts...)
 	}
 
+	records = f.run.apply(records)
 	slices.SortStableFunc(records, core.NewestFirst)
 	slices.Reverse(records)
 
 	return records, err
+}
+
+// newGaps returns the ranges of missed ticks to print. With --run-id it does not use f.gaps, which
+// would withhold the tick until its range has stopped growing.
+func (f *follower) newGaps(e *core.Entry) (news []backends.Record) {
+	if f.run.id == "" {
+		return f.gaps.News(e)
+	}
+
+	for _, gap := range f.run.apply(e.Missed()) {
+		if id := survey.ID(&gap); f.initial[id] != gap.Outcome {
+			f.initial[id], news = gap.Outcome, append(news, gap)
+		}
+	}
+	return news
 }
 
 // newAuditEntries returns the operator actions since the last poll. The feed does not deliver them,

@@ -15,17 +15,17 @@ import (
 
 // History prints finished and refused runs, newest first. The table also includes missed ticks and
 // operator actions.
-func History(ctx context.Context, from survey.Source, cfg *config.Config, p *Page) (bool, error) {
+func History(ctx context.Context, from survey.Source, cfg *config.Config, p *Page, printer Printer) error {
 	q, err := queryOf(ctx, from, cfg)
 	if err != nil {
-		return false, err
+		return err
 	}
 
 	t := newHistoryTable(cfg, p)
-	for r, err := range recordsOf(ctx, from, cfg, q) {
+	for r, err := range recordsOf(ctx, from, cfg, q, newRunFilter(cfg.RunID), printer) {
 		switch {
 		case err != nil:
-			return false, err
+			return err
 		case p.asJSON:
 			JSONLines(p, []backends.Record{r})
 		default:
@@ -35,11 +35,11 @@ func History(ctx context.Context, from survey.Source, cfg *config.Config, p *Pag
 
 	if len(t.rows) > 0 {
 		t.print(p)
-	} else if !p.asJSON { // name the store, because it may be the wrong one
+	} else if !p.asJSON && cfg.RunID == "" { // name the store, because it may be the wrong one
 		fmt.Fprintln(p, "no matching runs in", from.Name())
 	}
 
-	return true, nil
+	return nil
 }
 
 func queryOf(ctx context.Context, from survey.Source, cfg *config.Config) (backends.Query, error) {

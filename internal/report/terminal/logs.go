@@ -13,12 +13,13 @@ import (
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
-// LogQuery selects the run whose output lockrun logs prints. With neither Token nor Latest, it
+// LogQuery selects the run whose output lockrun logs prints. Without Token, Latest or RunID, it
 // selects the newest failed run that has output, or else the newest snapshot.
 type LogQuery struct {
 	Key    string
 	Token  int64
-	Latest bool // the run that started last, even if it has no output
+	Latest bool   // the run that started last, even if it has no output
+	RunID  string // the newest run of this run id or tick that has output
 }
 
 // Log is the result of a [LogQuery].
@@ -30,6 +31,8 @@ type Log struct {
 	Incomplete error
 
 	query    LogQuery
+	filter   *runFilter         // of query.RunID
+	noRuns   string             // what the history has of query.RunID, if it has no run
 	run      *backends.Record   // the selected run, or nil
 	snapshot *snapshot.Snapshot // nil if run has no snapshot, or if its record has the output
 	runs     []backends.Record  // the runs that were read: finished ones, newest first, and then running ones
@@ -45,12 +48,13 @@ const (
 
 // FindLog returns the output that q selects.
 func FindLog(ctx context.Context, from survey.Source, q LogQuery) (*Log, error) {
-	l := &Log{query: q}
+	l := &Log{query: q, filter: newRunFilter(q.RunID)}
 	if err := l.readRecords(ctx, from); err != nil {
 		return nil, err
 	}
 
 	l.Incomplete = l.readLeases(ctx, from)
+	l.runs = l.filter.apply(l.runs)
 	l.selectRun()
 	if l.Incomplete == nil {
 		l.Incomplete = l.readSnapshot(ctx, from)
@@ -58,6 +62,12 @@ func FindLog(ctx context.Context, from survey.Source, q LogQuery) (*Log, error) 
 
 	if l.Incomplete != nil && (l.Output == "" || q.Latest) {
 		return nil, l.Incomplete
+	}
+
+	if q.RunID != "" && l.run == nil && len(l.runs) == 0 {
+		others, err := l.filter.read(ctx, from, q.Key, core.Selection{})
+		l.noRuns = l.filter.describe(from, q.Key, others)
+		return l, err
 	}
 	return l, nil
 }
@@ -88,6 +98,8 @@ func (l *Log) endsSearch(r backends.Record) bool {
 		return r.EndedAt.Before(l.newest().StartedAt)
 	case l.query.Token != 0:
 		return r.Token == l.query.Token
+	case l.query.RunID != "":
+		return r.RunID == l.query.RunID && r.Output != ""
 	}
 	return r.Output != ""
 }
@@ -108,7 +120,7 @@ func (l *Log) readLeases(ctx context.Context, from survey.Source) error {
 		slices.SortStableFunc(l.runs, core.NewestFirst)
 
 		for _, s := range health.OwnRuns(e) {
-			run := backends.Record{Token: s.Token, Holder: s.Holder, StartedAt: *s.AcquiredAt, Outcome: stillRunning}
+			run := backends.Record{Token: s.Token, RunID: s.RunID, Holder: s.Holder, StartedAt: *s.AcquiredAt, Outcome: stillRunning}
 			if s.Overdue {
 				run.Outcome = missedHeartbeat
 			}
@@ -147,7 +159,7 @@ func (l *Log) readSnapshot(ctx context.Context, from snapshot.Reader) error {
 			return err
 		}
 
-		if s == nil {
+		if s == nil || !l.filter.matches(s.RunID) {
 			continue
 		}
 
@@ -177,6 +189,10 @@ func (l *Log) snapshotCandidates(ctx context.Context, from snapshot.Reader) (tok
 	}
 
 	stored, err := from.SnapshotTokens(ctx, l.query.Key)
+	if l.query.RunID != "" {
+		return slices.DeleteFunc(stored, func(token int64) bool { return l.run != nil && token <= l.run.Token }), err
+	}
+
 	for _, r := range l.runs {
 		if r.Output != "" {
 			return tokens, err

@@ -1,6 +1,7 @@
 package terminal
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
@@ -26,16 +27,24 @@ func (l *Log) Caption() (text string, essential bool) {
 	if failure := l.first(isFailure); !l.query.namesRun() && failure != nil && failure.Output == "" && byStart(*failure, *l.run) > 0 {
 		text += "; no output was kept for a more recent failed run (" + WhereOutputIs(failure) + ")"
 	}
+	if l.query.RunID != "" {
+		return text + "; the latest attempt of this run id " + describeRun(newest), true
+	}
 	return text + "; the latest run " + describeRun(newest), true
 }
 
 // WhyEmpty explains why l has no output, and where to look instead.
 func (l *Log) WhyEmpty(advise Adviser) string {
-	key, failure := l.query.Key, l.first(isFailure)
+	key, failure, run := l.query.Key, l.first(isFailure), l.run
+	if l.query.RunID != "" {
+		run = l.newest()
+	}
 
 	switch {
-	case l.run != nil:
-		return fmt.Sprintf("no output was kept for the run of %q that %s; %s", key, describeRun(l.run), l.remedy(l.run, advise))
+	case l.noRuns != "":
+		return l.noRuns + "; see " + cmp.Or(advise.line("history", key), advise.Command("history"))
+	case run != nil:
+		return fmt.Sprintf("no output was kept for the run of %q that %s; %s", key, describeRun(run), l.remedy(run, advise))
 	case l.query.Token != 0:
 		return fmt.Sprintf("no run of %q has token %d; see %s", key, l.query.Token, advise.Command("history"))
 	case len(l.runs) == 0:

@@ -33,15 +33,19 @@ func isRepeat(r *backends.Record, runs []backends.Record) bool {
 	})
 }
 
-// recordsOf yields the records that match q, which must come from queryOf, newest first. It adds
-// repeats if done records are hidden.
-func recordsOf(ctx context.Context, from survey.Source, cfg *config.Config, q backends.Query) iter.Seq2[backends.Record, error] {
-	if !hidesDone(cfg) {
+// recordsOf yields the records that match run and q, which must come from queryOf, newest first. It
+// adds repeats if done records are hidden.
+func recordsOf(ctx context.Context, from survey.Source, cfg *config.Config, q backends.Query, run *runFilter, printer Printer) iter.Seq2[backends.Record, error] {
+	read := func() ([]backends.Record, error) { return withRepeats(ctx, from, q) }
+	switch {
+	case run.id != "":
+		read = func() ([]backends.Record, error) { return run.history(ctx, from, cfg, q, printer) }
+	case !hidesDone(cfg):
 		return from.Records(ctx, q, core.Selection{Outputs: cfg.JSON})
 	}
 
 	return func(yield func(backends.Record, error) bool) {
-		all, err := withRepeats(ctx, from, q)
+		all, err := read()
 		if err != nil {
 			yield(backends.Record{}, err)
 			return

@@ -139,7 +139,7 @@ checksum:
   algorithm: sha256
 
 snapshot:
-  version_template: "1.11.1" # same as main.go, so that make dist needs no tag
+  version_template: "1.12.0" # same as main.go, so that make dist needs no tag
 
 changelog:
   disable: true # CHANGELOG.md is not generated

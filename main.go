@@ -204,7 +204,7 @@ func reject(inv *invocation.Invocation, problems []config.Problem) error {
 }
 
 // version is the newest release in CHANGELOG.md. Packagers can override it with -ldflags -X.
-var version = "1.11.1"
+var version = "1.12.0"
 
 func manual() help.Manual {
 	return help.Manual{Version: version, Commands: commands.Rows(), ExitCodes: exitCodes}

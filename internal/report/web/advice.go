@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -14,7 +15,11 @@ func (j *Job) facts(key string) terminal.Job {
 	records := slices.Concat(j.Runs, j.Skips)
 	records = slices.DeleteFunc(records, func(r *backends.Record) bool { return r.Key != key })
 
-	return terminal.Job{Verdict: j.Verdict, Key: key, States: j.states, Records: records, Ticks: j.ticks, Unresolved: j.unresolved}
+	verdict := j.Verdict
+	if j.keys > 0 { // a group has the verdict of its worst member
+		verdict = cmp.Or(j.unhealthyMember(key), &Job{}).Verdict
+	}
+	return terminal.Job{Verdict: verdict, Key: key, States: j.states, Records: records, Ticks: j.ticks, Unresolved: j.unresolved}
 }
 
 // choices returns the same actions for j as the check command, or nil for a group. It omits the

@@ -70,7 +70,11 @@ func historyQuery(params url.Values) (q backends.Query, err error) {
 func (v *View) printStatus(w io.Writer) {
 	byKey := func(a, b *Job) int { return cmp.Compare(a.Key, b.Key) }
 	for _, j := range slices.SortedFunc(slices.Values(v.Jobs), byKey) {
-		terminal.JSONLines(w, terminal.StatusLines(j.states, j.Verdict))
+		states := slices.Clone(j.states)
+		for i := range states { // a group's states have the keys of its members
+			states[i].Key = j.Key
+		}
+		terminal.JSONLines(w, terminal.StatusLines(states, j.Verdict))
 	}
 }
 
@@ -88,7 +92,7 @@ func (v *View) history(key string, q backends.Query) (all []*backends.Record) {
 		if _, ofKeys := act.Scope.Prefix(); ofKeys && key != "" && act.Scope.Covers(key) {
 			act.Key = key
 		}
-		if (key == "" || key == act.Key) && q.AsksFor(act.Outcome) {
+		if job, _ := v.groups.jobOf(act.Key); (key == "" || key == act.Key || key == job) && q.AsksFor(act.Outcome) {
 			all = append(all, &act)
 		}
 	}

@@ -33,13 +33,14 @@ type holder struct {
 	runs    []*backends.Record
 	slow    []*backends.Record // the runs in progress that are slow
 	running []string           // names of the running jobs
-	jobs    []*Job             // the job of each run, and those in which the host is silent
+
+	hasMatch bool // the search finds the key of one of the runs, or a key in which the host is silent
 }
 
 // hostRows returns the rows of the overview by host. If there are many holders, the least active
 // ones share the last row unless showAll is set.
 func hostRows(v *View, w Window, find search, showAll bool) (rows []HostRow) {
-	holders, runs := holdersIn(v, w)
+	holders, runs := holdersIn(v, w, find)
 	holders = slices.DeleteFunc(holders, func(h *holder) bool { return !find.matchesHost(h) })
 	w.Many = runs > 600
 
@@ -65,19 +66,25 @@ func hostRows(v *View, w Window, find search, showAll bool) (rows []HostRow) {
 	return rows
 }
 
-func holdersIn(v *View, w Window) (_ []*holder, runs int) {
-	byName, silentIn := map[string]*holder{}, map[string][]*holder{}
+func holdersIn(v *View, w Window, find search) (_ []*holder, runs int) {
+	type silence struct {
+		host *holder
+		key  string
+	}
+
+	byName, silentIn := map[string]*holder{}, map[string][]silence{}
 	for name, m := range v.fleet {
 		byName[name] = &holder{name: name, member: m}
 		for _, key := range m.SilentIn {
 			job, _ := v.groups.jobOf(key)
-			silentIn[job] = append(silentIn[job], byName[name])
+			silentIn[job] = append(silentIn[job], silence{byName[name], key})
 		}
 	}
 
 	for _, j := range v.Jobs {
-		for _, h := range slices.Compact(silentIn[j.Key]) { // a group can have many such keys
-			h.jobs = append(h.jobs, j)
+		finds := find.keysOf(j)
+		for _, s := range silentIn[j.Key] {
+			s.host.hasMatch = s.host.hasMatch || finds(s.key)
 		}
 
 		for _, r := range slices.Concat(j.Runs, j.Held) {
@@ -90,7 +97,7 @@ func holdersIn(v *View, w Window) (_ []*holder, runs int) {
 			}
 			h := byName[r.Holder]
 			h.add(r, slices.Contains(j.slow, r))
-			h.jobs = append(h.jobs, j)
+			h.hasMatch = h.hasMatch || finds(r.Key)
 			runs++
 		}
 	}
@@ -103,8 +110,9 @@ func (h *holder) add(r *backends.Record, slow bool) {
 
 	switch {
 	case slow:
+		// The slow runs come first, because the row abbreviates a long list.
+		h.running = slices.Insert(h.running, len(h.slow), nameOf(r)+" ("+cmp.Or(r.Reason, "slow")+")")
 		h.slow = append(h.slow, r)
-		h.running = append(h.running, nameOf(r)+" ("+cmp.Or(r.Reason, "slow")+")")
 	case r.Outcome == running:
 		h.running = append(h.running, nameOf(r))
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
 // These limits keep the cache at about 20 MB. Every job keeps its newest records, however busy the
@@ -55,6 +57,23 @@ func (c cache) tidy(gone func(*backends.Record) bool) {
 
 	c.trim(false, maxRuns)
 	c.trim(true, maxRefusals)
+}
+
+// undoMarks amends the done-marks that the audit entry act has revoked. The store amends its own
+// record in place, but a poll rereads only the records of the last few minutes.
+func (c cache) undoMarks(job string, act *backends.Record) {
+	if act.Outcome != backends.Forgotten || act.RunID == "" {
+		return
+	}
+
+	records := c[bucket{job: job}]
+	for i, r := range records {
+		isRevoked := r.Key == act.Key && r.RunID == act.RunID && r.EndedAt.Before(act.EndedAt)
+		if isRevoked && health.IsMark(r) && !health.IsUndoneMark(r) {
+			records[i] = new(*r) // copy, because a request may be reading r
+			records[i].Reason = reason.Undone(r.Reason)
+		}
+	}
 }
 
 // tidied returns records sorted newest first, keeping only the most recently added record of each

@@ -71,7 +71,7 @@ func TestADoneMarkIsNotARun(t *testing.T) {
 	mark[0].Holder, mark[0].Reason, mark[0].EndedAt = "anna", reason.Marked("the bank has it"), mark[0].StartedAt
 
 	j := jobWithRecords(mark, crash)
-	wants(t, "the pages", pagesOf(t, j), "Was marked as done 1 h ago", "At 07:14 by anna.", "the bank has it")
+	wants(t, "the pages", pagesOf(t, j), "Tick 2026-12-17T03:00:00Z was marked as done 1 h ago", "At 07:14 by anna.", "the bank has it")
 	if left := (terminal.Adviser{}).ChoicesAfter(j.facts("k"), crash[0]); j.Usual != 0 || left != nil {
 		t.Errorf("got usual duration %v and choices %v for the crash, want neither", j.Usual, left)
 	}

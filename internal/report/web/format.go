@@ -3,6 +3,8 @@ package web
 import (
 	"cmp"
 	"fmt"
+	"html/template"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -67,6 +69,14 @@ func whenAndWhere(r *backends.Record, now time.Time) string {
 	return upper(text)
 }
 
+// unbreakable matches a tick, and as much of an option's name as fits on the narrowest screen.
+var unbreakable = regexp.MustCompile(`\B-[a-z-]{1,25}|\d{4}-\d\d-\d\dT[\d:]{8}Z`)
+
+// unbroken returns text as HTML in which no line breaks at a hyphen of an option or a tick.
+func unbroken(text string) template.HTML {
+	return template.HTML(unbreakable.ReplaceAllString(template.HTMLEscapeString(text), `<span class="unbroken">$0</span>`))
+}
+
 // runSummary returns the "Output or reason" cell of a run.
 func runSummary(r *backends.Record) string {
 	text := cmp.Or(summaryOf(r.Output), terminal.Reason(r))
@@ -104,6 +114,8 @@ func explain(r *backends.Record) string {
 		return "lockrun received a signal, for example during a shutdown or handover, and forwarded it to the job. The lease was released."
 	case health.IsMark(r):
 		return explainMark(r)
+	case r.Outcome == backends.Forgotten && r.RunID != "":
+		return "An operator removed only the record that this run id had succeeded. The job's history and its other run ids were kept."
 	case r.Outcome == backends.Unlocked && terminal.EndIsUnknown(r):
 		return "An operator forcibly released the lease. Its holder has not reported since, so the job's progress is unknown."
 	}
@@ -112,15 +124,15 @@ func explain(r *backends.Record) string {
 }
 
 func explainMark(r *backends.Record) string {
-	text := "Nothing ran. An operator marked this run as succeeded with lockrun done"
+	text := "An operator marked this run id as succeeded with lockrun done"
 	if reason.IsMarkedByMove(r.Reason) {
-		text = "Nothing ran. The job had moved and had already run on its other schedule. lockrun marked this tick as done"
+		text = "The job had moved and had already run on its other schedule. lockrun marked this tick as done"
 	}
 
 	if health.IsUndoneMark(r) {
 		return text + ", but the mark was later removed with lockrun forget."
 	}
-	return text + ", so no host will start it."
+	return text + ", so no host starts it while the mark exists."
 }
 
 // Habit describes how often the job runs and how long it takes.

@@ -32,12 +32,19 @@ func (g groups) jobOf(key string) (name string, grouped bool) {
 
 // group summarizes the keys of a grouped job. It is zero for an ordinary job.
 type group struct {
-	keys, troubled int
-	members        []string // the keys, in order
-	memberStates   []*Job   // for the search, one stand-in per combination of health and last outcome
-	expected       int      // the keys that have yet to run and are not paused
-	worstKey       string   // the key whose verdict represents the group
+	keys, Troubled int
+	members        members
+	unhealthy      []*Job // the worst members that need attention, without their records
+	expected       int    // the keys that have yet to run and are not paused
+	worstKey       string // the key whose verdict represents the group
+
+	// In a row from narrowedTo, Found holds the members to name, and Unnamed counts the others.
+	Found   []member
+	Unnamed int
 }
+
+// maxListedMembers limits each list of members on a group's page, until the reader unfolds it.
+const maxListedMembers = 10
 
 // urgency orders health states from least to most urgent. Paused ranks below OK, so that a group
 // with any working key is not shown as paused.
@@ -47,11 +54,7 @@ var urgency = []health.Health{health.Unknown, health.Paused, health.OK, health.S
 // ties in favour of the key with the newest run.
 func (j *Job) addToGroup(e *core.Entry, v health.Verdict) {
 	j.keys++
-	j.members = append(j.members, e.Key)
-	j.addMemberState(v)
-	if !v.Health.Good() {
-		j.troubled++
-	}
+	j.addMember(e, v)
 
 	pause := health.PauseOf(e)
 	if pause == nil && v.AwaitsFirstRun(e) {
@@ -79,51 +82,39 @@ func (j *Job) addToGroup(e *core.Entry, v health.Verdict) {
 	}
 }
 
-func (g *group) addMemberState(v health.Verdict) {
-	isSame := func(m *Job) bool {
-		return m.Health == v.Health && (m.Last == nil) == (v.Last == nil) && (m.Last == nil || m.Last.Outcome == v.Last.Outcome)
-	}
-	if slices.ContainsFunc(g.memberStates, isSame) {
-		return
-	}
-
-	m := &Job{Verdict: health.Verdict{Health: v.Health}}
-	if v.Last != nil {
-		m.Last = &backends.Record{Outcome: v.Last.Outcome}
-	}
-	m.State = m.state()
-	g.memberStates = append(g.memberStates, m)
-}
-
 // PausesInForce returns the current pauses of each paused key.
 func (j *Job) PausesInForce() map[string][]core.PauseRule { return j.inForce }
 
-// PausedMembers returns a group's paused keys, beginning with the one in the parameter "member". It
-// returns at most ten unless the request has the parameter "all".
+// PausedMembers returns a group's paused keys, beginning with p.Member. It returns at most ten
+// unless the request has the parameter "all".
 func (p *Page) PausedMembers() (keys []string) {
-	j, selected, all := p.Job, p.Query.Get("member"), p.Query.Get("all") != ""
-	if j.keys > 0 && j.inForce[selected] != nil {
-		keys = append(keys, selected)
+	j, all := p.Job, p.Query.Get("all") != ""
+	if j.inForce[p.Member] != nil {
+		keys = append(keys, p.Member)
 	}
 
-	for i := 0; i < len(j.members) && (all || len(keys) < 10); i++ {
-		if key := j.members[i]; j.inForce[key] != nil && key != selected {
+	for i := 0; i < len(j.members) && (all || len(keys) < maxListedMembers); i++ {
+		if key := j.members[i].Key; j.inForce[key] != nil && key != p.Member {
 			keys = append(keys, key)
 		}
 	}
 	return keys
 }
 
-// describeGroup sets the summary and detail of a grouped job, and its states for /api/status.
+// describeGroup sorts the members of a grouped job, and sets its summary, its detail and its states
+// for /api/status.
 func (j *Job) describeGroup() {
+	slices.SortFunc(j.members, func(a, b member) int { return strings.Compare(a.Key, b.Key) })
+	j.trimUnhealthy()
+
 	j.Summary = plural(j.keys, "key")
 	if len(j.Held) > 0 {
 		j.Summary += fmt.Sprintf(", %d running", len(j.Held)) + j.waiting()
 	}
 
 	if j.Trouble() {
-		j.Summary += fmt.Sprintf(", %d unhealthy", j.troubled)
-		j.Detail = j.worstKey + " is " + j.State.String()
+		j.Summary += fmt.Sprintf(", %d unhealthy", j.Troubled)
+		j.Detail = j.MemberName(j.unhealthy[0].Key) + " is " + j.State.String()
 	}
 
 	switch {
@@ -131,7 +122,11 @@ func (j *Job) describeGroup() {
 		j.Summary += ", all paused"
 	case len(j.inForce) > 0:
 		j.Summary += fmt.Sprintf(", %d paused", len(j.inForce))
-		j.Detail = cmp.Or(j.Detail, "Paused: "+fewNames(slices.Sorted(maps.Keys(j.inForce))))
+		names := slices.Sorted(maps.Keys(j.inForce))
+		for i, key := range names[:min(len(names), maxListedMembers)] {
+			names[i] = j.MemberName(key)
+		}
+		j.Detail = cmp.Or(j.Detail, "Paused: "+fewNames(names))
 	}
 
 	switch {
@@ -139,8 +134,5 @@ func (j *Job) describeGroup() {
 		j.states = []backends.State{*j.Pause}
 	case j.states == nil:
 		j.states = []backends.State{{State: backends.Free}}
-	}
-	for i := range j.states {
-		j.states[i].Key = j.Key
 	}
 }

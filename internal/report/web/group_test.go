@@ -63,7 +63,7 @@ func TestAGroupCountsItsPausedMembers(t *testing.T) {
 			run(t, store, fmt.Sprint("a", i), backends.Succeeded)
 		}
 		wants(t, "a long overview", page("/"), "11 keys, 1 paused")
-		wants(t, "the search", page("/?q=paused"), "11 keys, 1 paused")
+		wants(t, "the search", page("/?q=paused"), "1 of 11 keys matches batch/3 is paused")
 
 		time.Sleep(time.Second)
 		run(t, store, "batch/5", backends.Failed)
@@ -100,7 +100,7 @@ func TestASearchMatchesTheStatesOfAGroupsMembers(t *testing.T) {
 // linkTo returns the target of the page's link with the given HTML text.
 func linkTo(t *testing.T, page, text string) string {
 	t.Helper()
-	link := regexp.MustCompile(`<a href="([^"]*)">` + regexp.QuoteMeta(text) + `</a>`).FindStringSubmatch(page)
+	link := regexp.MustCompile(`<a href="([^"]*)">(?:<svg[^>]*><use[^>]*></svg>)?` + regexp.QuoteMeta(text) + `</a>`).FindStringSubmatch(page)
 	if link == nil {
 		t.Fatalf("no link to %q:\n%s", text, page)
 	}

@@ -62,6 +62,9 @@ func (b *block) link(w Window) (begin, end string) {
 	case b.Outcome.Started():
 		when = whenAndWhere(b.Record, w.Now)
 	}
+	if b.class == "done" {
+		when += forTick(b.Record)
+	}
 
 	return `<a href="` + html.EscapeString(runURL(b.Record)) + `" tabindex="-1">`,
 		"<title>" + html.EscapeString(nameOf(b.Record)+"\n"+upper(outcomePhrase(b.Record))+"\n"+when) + "</title></a>"

@@ -26,6 +26,7 @@ import (
 func TestOpenPageInChromium(t *testing.T)   { runScenarios(t, "testdata/open_page.js") }
 func TestHeldOutputInChromium(t *testing.T) { runScenarios(t, "testdata/held_output.js") }
 func TestControlsInChromium(t *testing.T)   { runScenarios(t, "testdata/controls.js") }
+func TestLayoutInChromium(t *testing.T)     { runScenarios(t, "testdata/layout.js") }
 
 // runScenarios runs a browser script. Each of its scenarios has its own site, below /NAME/.
 func runScenarios(t *testing.T, script string) {
@@ -214,6 +215,12 @@ func (s *site) do(action, key string) {
 		s.finishOn("jobs-7d9f4-x2klp", key, backends.End{Outcome: backends.Failed, Output: strings.Repeat("wide ", 3200) + "gave up\n"})
 	case "interrupt":
 		s.interrupt(key, "payroll")
+	case "hold":
+		_, err := s.store.Acquire(s.t.Context(), core.Plain(backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "web-2", TTL: time.Hour, Slots: 1}))
+		s.check(err)
+	case "mark":
+		s.check(s.store.MarkDone(s.t.Context(), backends.Record{Key: "report", RunID: key, Holder: "anna", Owner: backends.NewOwner(),
+			Outcome: backends.Succeeded, Reason: reason.Marked("")}))
 	case "select-store":
 		s.advise = terminal.AdviserForAnyShell(&config.Config{Backends: []config.Store{{URL: key, From: "LOCKRUN_BACKEND"}}}, "")
 		s.stop()

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"html/template"
 	"maps"
 	"net/url"
@@ -34,10 +35,14 @@ type Page struct {
 	Hidden     hiddenProblems
 	Hosts      []HostRow
 
-	Job    *Job
-	List   []*backends.Record // the job's runs to list
-	More   bool
-	Counts []Count
+	Job     *Job
+	List    []*backends.Record // the job's runs to list
+	More    bool
+	Counts  []Count
+	Running []*backends.Record // the runs in progress to list
+
+	Member    string // the key of a group that the parameter "member" selects, or ""
+	Unhealthy []*Job // a group's members to list
 
 	Run, Before, After *backends.Record
 	Beside             template.HTML // the lane of other jobs on Run's host
@@ -62,7 +67,7 @@ func functions(advise terminal.Adviser) template.FuncMap {
 		"happened": explain, "red": red, "runGlyph": runGlyph, "runSummary": runSummary, "excerpt": excerptOf, "plain": plain,
 		"whereOutputIs": terminal.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
 		"hasDuration": terminal.HasDuration, "endIsUnknown": terminal.EndIsUnknown, "lastHeartbeat": terminal.LastHeartbeat, "whenAndWhere": whenAndWhere,
-		"mayBeDead": mayBeDead, "listedOutcome": listedOutcome, "detailsURL": detailsURL,
+		"mayBeDead": mayBeDead, "listedOutcome": listedOutcome, "detailsURL": detailsURL, "tickOf": tickOf, "isOutOfTurn": isOutOfTurn,
 		"doctor":  advise.Doctor,
 		"choices": func(p *Page) []terminal.Choice { return pageChoices(advise, p) },
 		"full":    func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
@@ -75,7 +80,11 @@ func functions(advise terminal.Adviser) template.FuncMap {
 		"choicesToResume":  func(p *Page) []terminal.Choice { return choicesToResume(advise, p) },
 		"choicesForMember": func(p *Page, key string) []terminal.Choice { return resumeKey(advise, p, key, p.Job.inForce[key]) },
 		"describePause":    describePause,
-		"isVisible":        isVisible,
+		"choicesToRepair": func(p *Page, member *Job) []terminal.Choice {
+			return pageChoices(advise, &Page{View: p.View, Job: member})
+		},
+		"unbroken":  unbroken,
+		"isVisible": isVisible,
 		"row": func(w Window, j *Job) any {
 			return struct {
 				W Window
@@ -135,6 +144,9 @@ func (p *Page) overview() {
 	p.Name, p.Search = "overview", newSearch(p.Query.Get("q"))
 	p.headline()
 	p.Title = p.Head
+	if p.Prefix != "" {
+		p.Title += " (" + p.Prefix + "*)"
+	}
 	if p.Query.Get("by") == "host" {
 		p.Hosts = hostRows(p.View, p.W, p.Search, p.Query.Get("all") != "")
 		return
@@ -161,16 +173,20 @@ func (p *Page) rows() {
 		isLong := len(p.Look)+len(p.Rest) >= 40
 		isFine := j.State == stateFine && len(j.inForce) == 0
 
+		row := p.Search.rowFor(j)
 		switch {
-		case !p.Search.matchesJob(j):
+		case row == nil:
 			p.Hidden.add(j)
 		case p.Search == "" && !all && (isFull || (isLong && isFine && j.Remarks(p.W) == nil)):
 			p.Folded++
 			p.Hidden.add(j)
-		case j.Trouble():
-			p.Look = append(p.Look, j)
+		case row.Trouble():
+			p.Look = append(p.Look, row)
 		default:
-			p.Rest = append(p.Rest, j)
+			p.Rest = append(p.Rest, row)
+			if j.Trouble() { // the search hides the group's unhealthy members
+				p.Hidden.add(j)
+			}
 		}
 	}
 }
@@ -207,10 +223,15 @@ func (p *Page) job() {
 		p.W.Stale = p.Stale()
 	}
 
+	p.Running = p.Job.Held
+	if key := p.Query.Get("member"); p.Job.members.has(key) {
+		p.Member, p.Running = key, recordsOf(p.Job.Held, func(held string) bool { return held == key })
+	}
+	p.selectMembers()
 	p.selectOutputs()
 
 	want, n := backends.Outcome(p.Query.Get("outcome")), map[backends.Outcome]int{}
-	for _, r := range p.history(p.Job.Key, backends.Query{Notes: true}) {
+	for _, r := range p.history(cmp.Or(p.Member, p.Job.Key), backends.Query{Notes: true}) {
 		if r.EndedAt.Before(p.W.From) {
 			break
 		}
@@ -233,12 +254,15 @@ func (p *Page) job() {
 // run prepares a run's page, which also shows what else ran around that time.
 func (p *Page) run() {
 	all := p.history(p.Query.Get("key"), backends.Query{Notes: true})
+	if j := cmp.Or(p.Job.unhealthyMember(p.Query.Get("key")), p.Job); j.Failure() != nil && !slices.ContainsFunc(all, isSameRun(j.Failure())) {
+		all = append(all, j.Failure()) // the page links to a failure even if the cache has dropped it
+	}
 	i := slices.IndexFunc(all, func(r *backends.Record) bool { return r.StartedAt.UTC().Format(time.RFC3339Nano) == p.Query.Get("at") })
 	if i < 0 {
 		return
 	}
 	r := all[i]
-	p.Name, p.Title, p.Run = "run", nameOf(r)+" "+outcomePhrase(r), r
+	p.Name, p.Title, p.Run = "run", titleOf(r), r
 	p.Others = []*Output{p.outputOf(r)}
 	if n := slices.IndexFunc(all[i+1:], health.JobRan); n >= 0 {
 		p.Before = all[i+1+n]

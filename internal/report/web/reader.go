@@ -29,10 +29,11 @@ const (
 
 // View is an immutable copy of a store's state.
 type View struct {
-	Store string
-	At    time.Time // of the last successful poll, on the store's clock; zero before the first
-	Err   error     // set if the last poll failed
-	Jobs  []*Job    // worst first
+	Store  string
+	Prefix string    // see Options.Prefix
+	At     time.Time // of the last successful poll, on the store's clock; zero before the first
+	Err    error     // set if the last poll failed
+	Jobs   []*Job    // worst first
 
 	Missing bool // the store's file has been missing or empty since the server started
 
@@ -210,10 +211,14 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 		return View{}, err
 	}
 
-	v := View{Store: r.source.Name(), At: now.In(r.o.Zone), Missing: !r.existed,
+	v := View{Store: r.source.Name(), Prefix: r.o.Prefix, At: now.In(r.o.Zone), Missing: !r.existed,
 		fleet: hosts, audit: audit, groups: r.o.Groups, metrics: r.metrics.End()}
 	r.snapshots.reset(r.source)
 	r.cache.tidy(r.feed.Gone)
+	for i := range audit {
+		name, _ := v.groups.jobOf(audit[i].Key)
+		r.cache.undoMarks(name, &audit[i])
+	}
 	for name, j := range jobs {
 		j.addRecords(r.cache[bucket{job: name}])
 		j.addRecords(r.cache[bucket{job: name, refused: true}])

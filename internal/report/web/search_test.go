@@ -67,7 +67,7 @@ func TestTheSearchBoxIsAlwaysPresent(t *testing.T) {
 }
 
 func TestSearchForRunningOmitsIdleHosts(t *testing.T) {
-	idle := &holder{name: "web-1", jobs: []*Job{{Held: []*backends.Record{{Holder: "web-2"}}}}}
+	idle := &holder{name: "web-1", hasMatch: true}
 	if newSearch("running").matchesHost(idle) {
 		t.Error("the search finds a host whose job is running elsewhere")
 	}

@@ -117,14 +117,35 @@ func (p *Page) selectOutputs() {
 	}
 
 	// The oldest runs come first, because they are the ones that may be hung.
-	others := slices.SortedFunc(slices.Values(p.Job.Held), func(a, b *backends.Record) int { return a.StartedAt.Compare(b.StartedAt) })
-	latest := slices.IndexFunc(p.Job.Runs, func(r *backends.Record) bool { return !r.Outcome.Refusal() && !health.IsMark(r) })
-	if len(others) == 0 && latest >= 0 && !isShown(p.Job.Runs[latest]) {
-		others = p.Job.Runs[latest : latest+1]
+	others := slices.SortedFunc(slices.Values(p.Running), func(a, b *backends.Record) int { return a.StartedAt.Compare(b.StartedAt) })
+	if ended := p.endedRun(len(others) > 0); ended != nil && !isShown(ended) {
+		others = slices.Insert(others, 0, ended)
 	}
 	for _, r := range others[:min(len(others), maxShownSnapshots)] {
 		p.Others = append(p.Others, p.outputOf(r))
 	}
+}
+
+// endedRun returns the finished run whose output is the most relevant after p.Failure, or nil. On
+// the page of an unhealthy group, that is never the latest run of a healthy member, unless the
+// reader has selected that member.
+func (p *Page) endedRun(anyRunning bool) *backends.Record {
+	key := p.Member
+	if len(p.Unhealthy) > 0 {
+		worst := p.Unhealthy[0]
+		key = cmp.Or(key, worst.Key)
+		if failure := worst.Failure(); failure != nil && key == worst.Key {
+			return failure
+		}
+	}
+
+	i := slices.IndexFunc(p.Job.Runs, func(r *backends.Record) bool {
+		return !r.Outcome.Refusal() && !health.IsMark(r) && (key == "" || r.Key == key)
+	})
+	if i < 0 || anyRunning {
+		return nil
+	}
+	return p.Job.Runs[i]
 }
 
 // AwaitedOutput returns the first of the page's running jobs that has stored no output, or nil.
@@ -138,10 +159,10 @@ func (p *Page) AwaitedOutput() *backends.Record {
 	return nil
 }
 
-// WhyNoOutput explains why a run's page has no output. It returns "" if the page has the output or
-// an error about it, or if no command ran.
-func (p *Page) WhyNoOutput() string {
-	r, o := p.Run, p.Others[0]
+// WhyNoOutput explains why the page has no output of a finished run. It returns "" if the page has
+// the output or an error about it, or if no command ran.
+func (p *Page) WhyNoOutput(o *Output) string {
+	r := o.Run
 	if o.Found() || o.Err != nil || !r.Outcome.Started() || health.IsMark(r) {
 		return ""
 	}
@@ -154,6 +175,8 @@ func (p *Page) WhyNoOutput() string {
 	}
 
 	switch {
+	case !p.Job.IsCached(r):
+		return "This run is older than the history that the page has cached, but lockrun logs may have its output"
 	case r.Outcome == backends.Succeeded, terminal.EndIsUnknown(r):
 		return "No output is stored: the job printed nothing, or its output was not kept. Such a run keeps its output only if it is recent and used --live-output"
 	case newer >= maxOutputs && p.Job.keys > 0:
@@ -163,6 +186,9 @@ func (p *Page) WhyNoOutput() string {
 	}
 	return "No output was kept: " + terminal.WhereOutputIs(r)
 }
+
+// IsCached reports whether r is from the cached history. Any other record lacks its output.
+func (j *Job) IsCached(r *backends.Record) bool { return slices.Contains(j.Runs, r) }
 
 // loadSnapshots reads the snapshots of the runs whose output the page shows.
 func (p *Page) loadSnapshots(ctx context.Context, cache *snapshotCache) {

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bytes"
 	"compress/gzip"
 	"fmt"
 	"html"
@@ -37,10 +38,14 @@ func optionsFor(store survey.Source) Options {
 	return Options{Open: open, Timeout: time.Minute, Zone: time.UTC}
 }
 
+var optionMarkup = regexp.MustCompile(`<span class="unbroken">([^<]*)</span>`)
+
+// get returns a response without the markup around options, so that a test can search for a command.
 func get(t testing.TB, h http.Handler, path string) *httptest.ResponseRecorder {
 	t.Helper()
 	r, w := httptest.NewRequest("GET", path, nil), httptest.NewRecorder()
 	h.ServeHTTP(w, r)
+	w.Body = bytes.NewBuffer(optionMarkup.ReplaceAll(w.Body.Bytes(), []byte("$1")))
 	return w
 }
 
@@ -80,7 +85,7 @@ func TestPagesDescribeProblems(t *testing.T) {
 	wants(t, "the search", text(get(t, h, "/?q=nosuch").Body.String()), `No job matches "nosuch"`)
 	wants(t, "the hosts", text(get(t, h, "/?by=host").Body.String()), "worker-2 Running settlement", "web-1 Running product-images")
 	job := get(t, h, "/job?key=supplier-invoices").Body.String()
-	wants(t, "the job", text(job), "Failing since 06:00, 2 times in a row. Exit code 2 on web-1. Usually takes", "failed 2", "06:45 failed 2 17 min web-1 supplier-invoices: gave up",
+	wants(t, "the job", text(job), "Failing since 06:00, 2 times in a row. Exit code 2 on web-1. Usually takes", "failed 2", "06:45 failed 2 17 min web-1 2026-12-17T06:00:00Z supplier-invoices: gave up",
 		"Schedule 0 6 * * * .", "Output of the run that failed with exit code 2 06:57:07",
 		"lockrun retry supplier-invoices --run-id 2026-12-17T06:00:00Z Run this")
 	run := text(get(t, h, "/"+newestRun(t, job)).Body.String())

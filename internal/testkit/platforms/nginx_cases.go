@@ -148,7 +148,8 @@ func pageBehindNginx(t *trial) {
 	if command == nil || strings.Contains(failed, ":"+firstPassword) {
 		fail("the page has no command, or shows the password:\n%s", failed)
 	}
-	try("env", variable, "sh", "-c", html.UnescapeString(command[1])+"true").must()
+	line := regexp.MustCompile(`<[^>]*>`).ReplaceAllString(command[1], "")
+	try("env", variable, "sh", "-c", html.UnescapeString(line)+"true").must()
 	page.await("", "shop/import is healthy")
 
 	database.stop()

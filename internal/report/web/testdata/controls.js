@@ -3,8 +3,8 @@
 const assert = require('node:assert/strict');
 const {run, withWord, alert, warns} = require('./site.js');
 
-const names = page => page.locator('tbody th a').allInnerTexts();
-const lists = (page, want) => page.waitForFunction(want => [...document.querySelectorAll('tbody th a')].map(a => a.textContent).join() === want, want);
+const names = page => page.locator('tbody th > a').allInnerTexts();
+const lists = (page, want) => page.waitForFunction(want => [...document.querySelectorAll('tbody th > a')].map(a => a.textContent).join() === want, want);
 
 run({
   async escape(site) {

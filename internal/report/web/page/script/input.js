@@ -49,7 +49,7 @@ const rowHandles = 'tbody th > :is(a, b), .runs td a';
 addEventListener('keydown', e => {
   if (e.ctrlKey || e.metaKey || e.altKey) return;
   const typing = e.target.matches('input');
-  if (e.key === '/' && !typing) { searchBox()?.focus(); e.preventDefault(); return; }
+  if (e.key === '/' && !typing) { searchBox()?.focus(); searchBox()?.select(); e.preventDefault(); return; }
   if (e.key === 'Escape' && !e.isComposing) {
     hide();
     if (typing) { e.target.value = ''; e.target.blur(); searchSoon(); }

@@ -1,10 +1,7 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -138,16 +135,11 @@ func (c subcommand) sampler(s subject, t tb) sampler {
 func (s subject) firstPage(t tb) sampler {
 	return func() time.Duration {
 		began := time.Now()
-		url, stop := servePage(t, s.program, s.store)
-		defer stop()
+		server := servePage(t, s.program, s.store)
+		defer server.stop()
 
 		for time.Since(began) < commandTimeout {
-			page, err := http.Get(url)
-			must(t, err)
-			text, err := io.ReadAll(page.Body)
-			must(t, cmp.Or(err, page.Body.Close()))
-
-			if strings.Contains(string(text), key+"1") {
+			if strings.Contains(server.get(t, ""), key+"1") {
 				return time.Since(began)
 			}
 		}

@@ -113,7 +113,7 @@ func TestZonesShareTheirAttempts(t *testing.T) {
 // Cron still fires at 02:00 in Berlin, so lockrun computes the previous period's tick.
 func TestACrontabThatGainsAZonePaysEachPeriod(t *testing.T) {
 	for expr, starts := range map[string][]string{
-		twoLocal:         {"2026-10-08", "2026-10-09", "2026-10-10", "2026-10-11"},
+		twoLocal:      {"2026-10-08", "2026-10-09", "2026-10-10", "2026-10-11"},
 		"0 2 * * 1-5": {"2026-10-08", "2026-10-09", "2026-10-12", "2026-10-13"},
 		"0 2 1 * *":   {"2026-06-01", "2026-07-01", "2026-08-01", "2026-09-01"},
 	} {
@@ -171,6 +171,28 @@ func TestARefusedZoneCatchesUpItsLatestTick(t *testing.T) {
 	c.at("10 00:00:01").in(berlin, twoLocal, options).want(t, 0)
 	c.at("10 06:00:01").in(newYork, twoLocal, options).wantRefusal(t, codeDone, newYork, berlin)
 	c.at("11 15:00:00").in(newYork, twoLocal, options).wantOneRun(t)
+}
+
+func TestARefusedTickStaysDoneIfCatchUpWouldDeclineIt(t *testing.T) {
+	const options = payment + " --catch-up 2h"
+
+	c := newCalendar(t)
+	c.at("10 00:00:01").in(berlin, twoLocal, options).want(t, 0)
+	for _, when := range []string{"10 06:00:01", "10 06:30:00", "10 12:00:00"} {
+		c.at(when).in(newYork, twoLocal, options).wantRefusal(t, codeDone, newYork, berlin)
+	}
+}
+
+// Ignoring the mark would let a western host repeat a paid day whenever the eastern host has missed
+// its next tick. The loss must therefore be reported.
+func TestAPastedLineUsesUpTheTickOfACrontabThatGainsItsZone(t *testing.T) {
+	c := newCalendar(t)
+	c.at("09 00:00:01").in(berlin, twoLocal, payment).want(t, 0)
+	c.at("09 09:00:00").in(utc, twoLocal, payment).wantRefusal(t, codeDone, utc, berlin)
+
+	c.at("10 00:00:01").in(utc, twoLocal, payment).wantDays(t, "").want(t, codeDone, "warning: .*after its tick")
+	c.at("10 04:00:00").lockrun("check").wantStdout(t, 1, "is late")
+	c.at("11 00:00:01").in(utc, twoLocal, payment).wantOneRun(t)
 }
 
 // Without a refusal, nothing shows that the job has --attempts or is started in both zones.

@@ -218,12 +218,14 @@ func (s *Series) nameCurrent(ctx context.Context, acq *storeset.Acquisition, l l
 //
 // If the tick has already succeeded, the run should be reported as done rather than skipped.
 // decline then returns nil, so that the caller requests the lease as usual and gets that response
-// from the store. A twin in another zone does not count, because only the skip makes the store track
-// this zone's ticks, and a host whose scheduler uses the twin's zone is never on time for them.
+// from the store. A twin in another zone does not count, because the skip makes the store track this
+// zone's ticks, and a host whose scheduler uses the twin's zone is never on time for them.
 func decline(ctx context.Context, acq *storeset.Acquisition, cause error, why string) error {
 	answer := acq.Probe(ctx, acq.Request)
 	if twin, isTwin := errors.AsType[*core.TwinError](answer); isTwin && twin.Cause == core.OtherZone {
-		answer = nil
+		alone := acq.Request
+		alone.Attempts = 0 // such a request has no twins in other zones
+		answer = acq.Probe(ctx, alone)
 	}
 
 	held, isHeld := errors.AsType[*backends.HeldError](answer)

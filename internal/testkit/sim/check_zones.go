@@ -105,8 +105,14 @@ func (z zones) whyBothStart(r, o *run) exemption {
 	next := o.zoneTicks().next(tickOf(o.RunID))
 	startsNext := func(n *run) bool { return tickOf(n.RunID) == next && n.started() && n.grantedAt < r.askedAt }
 
+	// A lagging run is refused if its own twin has succeeded, and o has started that zone's next tick.
+	blocks := func(twin *run) bool {
+		nextHasStarted := twin.Zone == o.Zone && o.job.ran.from < r.askedAt
+		return r.isTwinByZone(twin) && twin.succeededBefore(r.askedAt) && nextHasStarted && !z.mayBeArchived(twin, r.grantedAt)
+	}
+
 	switch {
-	case r.sameRun(o):
+	case r.sameRun(o), r.lags() && z.has(blocks):
 		return ""
 	case r.lags(), o.lags():
 		return laggingZone
@@ -151,17 +157,18 @@ func (z zones) checkRefusal(r *run) {
 		return
 	}
 
-	// Without twins, the other run would have started that tick.
-	usedTick := func(o *run) bool {
-		requested := o.started() || (o.outcome == backends.Done && !o.wasDeclined())
-		return o.sameRun(r) && requested && o.life.from < r.refusedAt && o.periodServed() != r.periodServed()
+	precedes := func(o *run) bool {
+		return o.sameRun(r) && o.life.from < r.refusedAt && o.periodServed() != r.periodServed()
 	}
+	startedTick := func(o *run) bool { return precedes(o) && o.started() }
+	markedTick := func(o *run) bool { return precedes(o) && o.outcome == backends.Done && !o.wasDeclined() }
 	knewZone := func(o *run) bool {
 		shown := o.started() || o.wasDeclined() || z.refusedByZone(o)
 		return o.Zone == r.Zone && shown && o.life.to < tickOf(r.RunID)
 	}
 
-	exemptions := []exemption{exemptIf(z.has(usedTick), reusedTick), exemptIf(r.wasDeclined() && !z.has(knewZone), unknownZone)}
+	exemptions := []exemption{exemptIf(z.has(startedTick), reusedTick), exemptIf(r.lags() && z.has(markedTick), markedTwin),
+		exemptIf(r.wasDeclined() && !z.has(knewZone), unknownZone)}
 	z.violateUnless(exemptions, ZonesPay, "%s is refused, and the period %s has no start: %v", r.name, r.periodServed(), r.refusal)
 }
 

@@ -79,6 +79,10 @@ var zoneScenarios = []scenario{
 		inZones(firing(1, "a", berlin, berlin).with(catchingUp), firing(2, "b", newYork, newYork).with(catchingUp),
 			firing(4, "a", berlin, berlin).with(catchingUp))},
 
+	{"a pasted line uses up the tick of a crontab that gains its zone", "succeeded done done succeeded",
+		inZones(firing(1, "a", berlin, berlin), firing(1, "d", "UTC", "UTC").with(startedAt(day+9*time.Hour)),
+			firing(2, "a", berlin, "UTC"), firing(3, "a", berlin, "UTC"))},
+
 	{"a late start repeats a period if the other zone has missed its next tick", "succeeded succeeded",
 		inZones(firing(1, "a", berlin, berlin), firing(1, "b", newYork, newYork).with(startedAt(2*day+8*time.Hour)))},
 }

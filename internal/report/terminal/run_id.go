@@ -65,7 +65,11 @@ func (f *runFilter) history(ctx context.Context, from survey.Source, cfg *config
 		q.Outcomes = config.AllOutcomes
 	}
 	if shown = q.Select(shown); len(shown) == 0 {
-		printer.Warn("%s", f.describe(from, q.Key, all))
+		text := f.describe(from, q.Key, all)
+		if len(all) == 0 {
+			text += "; a run in progress is not listed until it ends"
+		}
+		printer.Warn("%s", text)
 	}
 	return shown, nil
 }

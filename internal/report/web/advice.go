@@ -19,6 +19,9 @@ func (j *Job) facts(key string) terminal.Job {
 	if j.keys > 0 { // a group has the verdict of its worst member
 		verdict = cmp.Or(j.unhealthyMember(key), &Job{}).Verdict
 	}
+	if last := verdict.Last; last != nil && !slices.ContainsFunc(records, isSameRun(last)) { // the cache has dropped it
+		records = append(records, last)
+	}
 	return terminal.Job{Verdict: verdict, Key: key, States: j.states, Records: records, Ticks: j.ticks, Unresolved: j.unresolved}
 }
 

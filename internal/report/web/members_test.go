@@ -180,6 +180,18 @@ func TestALargeGroupLinksToAFailureThatIsNoLongerCached(t *testing.T) {
 	lacks(t, "the run", page, "No output was kept")
 }
 
+func TestAMemberWhoseFailureIsNoLongerCachedKeepsItsAdvice(t *testing.T) {
+	withPayments(t, func(p payments) {
+		p.fail(backends.Request{Key: "shop/pay", RunID: "order-1", Attempts: 1}, "declined")
+		options := optionsFor(p.snapshotStore)
+		options.Groups = []string{"shop/"}
+		h := New(p.t.Context(), options)
+		h.(*server).reader.view(p.t.Context()).Jobs[0].Runs = nil
+
+		wants(p.t, "the member", text(get(p.t, h, "/job?key=shop/*&member=shop/pay").Body.String()), "no attempt left", "--attempts 2")
+	})
+}
+
 func TestAJobDoesNotDenyTheOutputOfAFailureThatIsNoLongerCached(t *testing.T) {
 	s := newLargeShop(0, 0)
 	s.run("k", "web-1", morning.Add(-2*hour), time.Second, backends.Failed)

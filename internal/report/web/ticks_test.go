@@ -160,6 +160,9 @@ func TestAFailureKeepsItsOutputWhenAnotherTickIsSettled(t *testing.T) {
 				wants(n.t, "the job", page, "Output of the run that failed with exit code 1 newer error The run for tick "+tick2,
 					"lockrun retry k --run-id "+tick2)
 				lacks(n.t, "the job", page, "No output was kept")
+				if name != "failed again" {
+					lacks(n.t, "the job", page, "times in a row")
+				}
 				wants(n.t, "the overview", text(n.get("")), "newer error")
 			})
 		})

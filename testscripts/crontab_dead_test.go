@@ -229,6 +229,21 @@ func TestCheckFailsForADeadLineOnlyIfItIsInstalled(t *testing.T) {
 		}
 	}
 
+	// Cron's job does not read a config file that only the caller has, and a crontab program that
+	// hangs leaves the input unknown.
+	h.mustRun(`mkdir -p own/lockrun hanging; echo "backends.x.url = 'sqlite:///x'" >own/lockrun/config.toml
+printf '#!/bin/sh\nexec sleep 600\n' >hanging/crontab; chmod +x hanging/crontab`)
+	for _, call := range []string{
+		"LOCKRUN_CONFIG=$PWD/own/lockrun/config.toml " + check,
+		"XDG_CONFIG_HOME=$PWD/own " + check,
+		check + "--config own/lockrun/config.toml",
+		"PATH=$PWD/hanging:$PATH LOCKRUN_BACKEND_TIMEOUT=1s " + check,
+	} {
+		if report, _ := h.check("crontab -l | " + call); strings.Contains(report, "prdo") {
+			t.Errorf("%s reports %q", call, report)
+		}
+	}
+
 	// A binary outside the standard directories is no remedy, and applying the source file again
 	// corrects a converted line.
 	h.mustRun(`export XDG_STATE_HOME=/var/lib; echo '@daily true # lockrun: -b prod -k k' >jobs.cron; crontab -r

@@ -55,6 +55,11 @@ func (s *resolver) userFile() string {
 	return own
 }
 
+// UserFile returns the path of the user's config file that env selects, or "".
+func UserFile(env []string) string {
+	return configIn(func(name string) string { return Variable(env, name) })
+}
+
 func configIn(getenv func(string) string) string {
 	dir := getenv("XDG_CONFIG_HOME")
 	if !filepath.IsAbs(dir) {

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -177,7 +178,14 @@ func printFinding(inv *invocation.Invocation, f crontab.Finding) {
 
 func checkCrontab(inv *invocation.Invocation, text string, o crontab.Options) error {
 	file := inputFile(inv)
-	o = installed.CronOf(o.Host).ForCheck(text, file, o, inv.Env)
+
+	// If the crontab program hangs, the input counts as not installed.
+	complete := func(context.Context) *crontab.Options {
+		return new(installed.CronOf(o.Host).ForCheck(text, file, o, inv.Env))
+	}
+	if completed := invocation.Within(inv.Cfg.BackendTimeout, complete); completed != nil {
+		o = *completed
+	}
 
 	// A source file that was installed without conversion runs its jobs without locks.
 	var findings []crontab.Finding

@@ -1,6 +1,7 @@
 package installed
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -22,7 +23,7 @@ func (c Cron) ForCheck(text, path string, o crontab.Options, env []string) cront
 		return o
 	}
 
-	hasOtherSettings, missesConfig := c.OtherSettings(in, env), !o.System && missesOwnConfig(env)
+	hasOtherSettings, hasOtherConfig := c.OtherSettings(in, env), readsOtherConfig(o, env)
 	isDenied := cached(func(userAndFile [2]string) bool {
 		account, err := AccountOf(userAndFile[0], env)
 		_, statErr := os.Stat(userAndFile[1])
@@ -31,7 +32,7 @@ func (c Cron) ForCheck(text, path string, o crontab.Options, env []string) cront
 
 	o.IsInstalled = true
 	o.IsDenied = func(user, file string) bool { return isDenied([2]string{user, file}) }
-	o.HasOtherSettings = func(user string) bool { return missesConfig || hasOtherSettings(user) }
+	o.HasOtherSettings = func(user string) bool { return hasOtherConfig || hasOtherSettings(user) }
 	return o
 }
 
@@ -56,20 +57,27 @@ func (c Cron) identify(text, path string, env []string) (_ Crontab, isInstalled 
 	return in, err == nil && !in.Ignored
 }
 
-// missesOwnConfig reports whether the caller's jobs read a config file that the caller does not,
-// because HOME is another directory, as under sudo -E.
-func missesOwnConfig(env []string) bool {
-	const file = ".config/lockrun/config.toml"
-	jobs := filepath.Join(thisAccount(env).home, file)
+// readsOtherConfig reports whether the caller and its cron jobs read different config files: the
+// caller has named one, or has another HOME or XDG_CONFIG_HOME, as under sudo -E.
+func readsOtherConfig(o crontab.Options, env []string) bool {
+	named := cmp.Or(o.Jobs.Flags.Last("config"), config.Variable(env, "LOCKRUN_CONFIG"))
+	if named != "" && !crontab.SameFile(named, config.SystemFile) {
+		return true
+	}
 
-	_, err := os.Stat(jobs)
-	return err == nil && !crontab.SameFile(jobs, filepath.Join(config.Variable(env, "HOME"), file))
+	callers, jobs := config.UserFile(env), config.UserFile([]string{"HOME=" + thisAccount(env).home})
+	exists := func(path string) bool {
+		_, err := os.Stat(path)
+		return err == nil
+	}
+	return (exists(callers) || exists(jobs)) && !crontab.SameFile(callers, jobs)
 }
 
 // matchesProcess reports whether this process runs as the account and has all of its groups. A
-// shell lacks any group that its user has joined since logging in, but cron's jobs have it.
+// shell lacks any group that its user has joined since logging in, but cron's jobs have it. A setgid
+// lockrun gives them another group, which a shell's test does not use.
 func (a Account) matchesProcess() bool {
-	if a.IsOther() {
+	if a.IsOther() || os.Getegid() != os.Getgid() {
 		return false
 	}
 

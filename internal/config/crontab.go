@@ -228,7 +228,14 @@ func (s *resolver) firstProblem() error {
 
 // StoresOf returns the stores of a run with the given flags and environment, which may be another
 // user's. It reads the config files that such a run would read, but no password files.
-func StoresOf(flags Flags, env []string) ([]Store, error) {
+func StoresOf(flags Flags, env []string) ([]Store, error) { return storesOf(flags, env, "backend") }
+
+// StoresAndFallbackOf is like StoresOf, but appends the run's fallback store, if it has one.
+func StoresAndFallbackOf(flags Flags, env []string) ([]Store, error) {
+	return storesOf(flags, env, "backend", "on-unavailable", "fallback")
+}
+
+func storesOf(flags Flags, env []string, options ...string) ([]Store, error) {
 	s := &resolver{
 		commandLine: commandLine{subcommand: wrappedRun, options: flags},
 		env:         env, variables: variableSettings(env), chosen: layer{}, cfg: defaults(),
@@ -236,11 +243,16 @@ func StoresOf(flags Flags, env []string) ([]Store, error) {
 
 	s.readFiles()
 	s.job = cmp.Or(flags.Last("key"), Variable(env, "LOCKRUN_KEY"))
-	s.resolveOption(findOption(wrappedRun, "backend"))
+	for _, name := range options {
+		s.resolveOption(findOption(wrappedRun, name))
+	}
 	s.resolveStores()
 
-	if len(s.problems) > 0 {
+	switch {
+	case len(s.problems) > 0:
 		return nil, errors.New(s.problems[0].Text)
+	case s.cfg.Fallback != nil:
+		return append(s.cfg.Backends, *s.cfg.Fallback), nil
 	}
 	return s.cfg.Backends, nil
 }

@@ -67,7 +67,7 @@ const acquireRecipe = `    #!/bin/sh
     ./migrate
     lockrun renew --key deploy --token "$token"
     ./switch
-    rc=$?; [ $rc -eq 0 ] || exit $rc
+    rc=$?; [ $rc -eq 0 ] || exit $rc # set -e misses a last step with &&
     trap - EXIT
     lockrun release --key deploy --token "$token" --status 0
 `

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
@@ -39,7 +40,7 @@ func checkDefaultStore(row *config.Command, inv *invocation.Invocation) error {
 // otherStoreInCrontabs names a crontab line and its store if no line that the command selects can
 // be using the default store. Otherwise, or if the command selects no line, it returns "".
 func otherStoreInCrontabs(inv *invocation.Invocation) (evidence string) {
-	lines, leftOut := installedLines(inv)
+	lines, leftOut := installedLines(inv, crontab.LinesWithReboot)
 	if errors.Is(errors.Join(leftOut...), errOwnCrontab) {
 		return ""
 	}
@@ -56,7 +57,9 @@ func otherStoreInCrontabs(inv *invocation.Invocation) (evidence string) {
 		if len(stores) == 0 || slices.ContainsFunc(stores, mayBeSQLite) {
 			return ""
 		}
-		if evidence == "" {
+
+		// An additional key is no evidence, because the default store has no record of its use.
+		if evidence == "" && isSelected(l.Key) {
 			evidence = fmt.Sprintf("%s uses %s", l, stores[0].Shown())
 		}
 	}
@@ -72,7 +75,7 @@ func (l cronLine) keys() []string {
 	return keys
 }
 
-// stores returns the stores that l uses under cron, or nil if they are unknown.
+// stores returns the stores whose pauses l obeys under cron, or nil if they are unknown.
 func (l cronLine) stores(callerEnv []string) []config.Store {
 	if !l.showsStores() {
 		return nil
@@ -80,12 +83,16 @@ func (l cronLine) stores(callerEnv []string) []config.Store {
 
 	if account, err := installed.AccountOf(l.User, callerEnv); err == nil {
 		vars := l.cron.Variables(account, l.in, l.Variables(), callerEnv)
-		if stores, err := config.StoresOf(l.Flags, vars.Env()); err == nil {
+		if stores, err := config.StoresAndFallbackOf(l.Flags, vars.Env()); err == nil {
 			return stores
 		}
 	}
 
-	// Without the job's account or config files, the URLs in the line are still known.
+	// Without the job's account or config files, the URLs in the line are still known, but a fallback
+	// store is not.
+	if l.Flags["on-unavailable"] != nil {
+		return nil
+	}
 	var stores []config.Store
 	for _, value := range l.Flags["backend"] {
 		stores = append(stores, config.Store{URL: value})

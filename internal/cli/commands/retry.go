@@ -116,7 +116,7 @@ func doRetry(inv *invocation.Invocation) error {
 // findLine returns the only crontab line that has key, ignoring lines that use another store. The
 // returned job has no command yet.
 func findLine(inv *invocation.Invocation, key string) (cronLine, installed.Job, error) {
-	all, leftOut := installedLines(inv)
+	all, leftOut := installedLines(inv, crontab.Lines)
 
 	var found cronLine
 	var job installed.Job
@@ -180,8 +180,8 @@ func runIDOption(id string) string {
 // errOwnCrontab marks a failure to read the user's own crontab.
 var errOwnCrontab = errors.New("your crontab")
 
-// installedLines returns the lines that have a key, from all crontabs that the user can read.
-func installedLines(inv *invocation.Invocation) (all []cronLine, leftOut []error) {
+// installedLines returns the lines that linesOf finds in all crontabs that the user can read.
+func installedLines(inv *invocation.Invocation, linesOf func(string, crontab.Options) []crontab.Line) (all []cronLine, leftOut []error) {
 	host := crontab.ThisHost(config.Variable(inv.Env, "PATH"))
 	cron := installed.CronOf(host)
 	crontabs, leftOut := cron.System()
@@ -197,7 +197,7 @@ func installedLines(inv *invocation.Invocation) (all []cronLine, leftOut []error
 	o := crontab.Options{Host: host, Program: installedPath(), Commands: inv.Manual.Commands}
 	for _, in := range crontabs {
 		o.System = in.Path != ""
-		for _, line := range crontab.Lines(in.Text, o) {
+		for _, line := range linesOf(in.Text, o) {
 			all = append(all, cronLine{Line: line, in: in, cron: cron})
 		}
 	}

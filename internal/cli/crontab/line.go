@@ -25,10 +25,28 @@ type Line struct {
 
 // Lines returns the lockrun calls in text that run a job with a key. It ignores invalid lines and
 // @reboot lines.
-func Lines(text string, o Options) (found []Line) {
+func Lines(text string, o Options) []Line {
 	c := &converter{Options: o, lenient: true}
 	_, jobs := c.parse(text)
 
+	return c.linesOf(jobs)
+}
+
+// LinesWithReboot is like Lines, but appends the @reboot lines.
+func LinesWithReboot(text string, o Options) []Line {
+	c := &converter{Options: o, lenient: true}
+	_, jobs := c.parse(text)
+
+	for _, p := range c.atReboot {
+		if p.checkLength() == nil {
+			c.readCommand(p.job)
+			jobs = append(jobs, p.job)
+		}
+	}
+	return c.linesOf(jobs)
+}
+
+func (c *converter) linesOf(jobs []*job) (found []Line) {
 	for _, j := range jobs {
 		if j.directive.skip && j.checkLength() == nil {
 			c.readCommand(j)

@@ -170,6 +170,11 @@ func TestARefusedZoneCatchesUpItsLatestTick(t *testing.T) {
 	c := newCalendar(t)
 	c.at("10 00:00:01").in(berlin, twoLocal, options).want(t, 0)
 	c.at("10 06:00:01").in(newYork, twoLocal, options).wantRefusal(t, codeDone, newYork, berlin)
+
+	// A second line of the key must not hide the first line's refusal.
+	c.at("10 12:00:01").in(berlin, "0 14 * * *", options).wantOneRun(t)
+	c.at("10 18:00:01").in(newYork, "0 14 * * *", options).wantRefusal(t, codeDone, newYork, berlin)
+
 	c.at("11 15:00:00").in(newYork, twoLocal, options).wantOneRun(t)
 }
 

@@ -85,13 +85,14 @@ func (d *Document) refusingZoneTwin(id string) (twin string) {
 	return twin
 }
 
-// refusedByZone returns each zone's latest refused tick, if a twin in another zone has refused it,
-// in order. Only such a tick shows that the job has --attempts and is started in both zones.
+// refusedByZone returns, in order, the latest refused tick of each schedule and zone, if a twin in
+// another zone has refused it. Only such a tick shows that the job has --attempts and is started in
+// both zones.
 func (d *Document) refusedByZone() (ids []string) {
-	latest := map[string]string{}
+	latest := map[core.ZonedSchedule]string{}
 	for id, runState := range d.Runs {
-		if runState.Refused != "" {
-			latest[runState.Zone] = max(latest[runState.Zone], id)
+		if s := runState.zonedSchedule(); runState.Refused != "" {
+			latest[s] = max(latest[s], id)
 		}
 	}
 

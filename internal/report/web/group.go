@@ -34,9 +34,10 @@ func (g groups) jobOf(key string) (name string, grouped bool) {
 type group struct {
 	keys, Troubled int
 	members        members
-	unhealthy      []*Job // the worst members that need attention, without their records
-	expected       int    // the keys that have yet to run and are not paused
-	worstKey       string // the key whose verdict represents the group
+	previous       members // of the last poll, until this poll has ended
+	unhealthy      []*Job  // the worst members that need attention, without their records
+	expected       int     // the keys that have yet to run and are not paused
+	worstKey       string  // the key whose verdict represents the group
 
 	// In a row from narrowedTo, Found holds the members to name, and Unnamed counts the others.
 	Found   []member
@@ -105,6 +106,7 @@ func (p *Page) PausedMembers() (keys []string) {
 // for /api/status.
 func (j *Job) describeGroup() {
 	slices.SortFunc(j.members, func(a, b member) int { return strings.Compare(a.Key, b.Key) })
+	j.previous = nil
 	j.trimUnhealthy()
 
 	j.Summary = plural(j.keys, "key")

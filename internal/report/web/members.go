@@ -77,7 +77,11 @@ func (g *group) addMember(e *core.Entry, v health.Verdict) {
 	if terminal.KnownByAbout(j.Key, j.About) {
 		shortName = j.Name()
 	}
-	g.members = append(g.members, member{j.Key, strings.ToLower(j.About), unique.Make(shortName), unique.Make(j.condition())})
+	m := member{j.Key, strings.ToLower(j.About), unique.Make(shortName), unique.Make(j.condition())}
+	if i, found := g.previous.search(m.Key); found && g.previous[i] == m {
+		m = g.previous[i] // two views exist during a poll, so let them share their strings
+	}
+	g.members = append(g.members, m)
 
 	if j.Trouble() {
 		g.Troubled++

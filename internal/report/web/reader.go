@@ -256,9 +256,20 @@ func (r *reader) add(jobs map[string]*Job, fleet roster.Fleet, e *core.Entry, ne
 	}
 
 	if jobs[name] == nil {
-		jobs[name] = &Job{Key: name}
+		previous := r.membersOf(name)
+		jobs[name] = &Job{Key: name, group: group{members: make(members, 0, len(previous)), previous: previous}}
 	}
 	jobs[name].addToGroup(e, verdict)
+}
+
+// membersOf returns the members that a group had in the last poll.
+func (r *reader) membersOf(name string) members {
+	if latest := r.latest.Load(); latest != nil {
+		if i := slices.IndexFunc(latest.Jobs, func(j *Job) bool { return j.Key == name }); i >= 0 {
+			return latest.Jobs[i].members
+		}
+	}
+	return nil
 }
 
 // firstDepth limits how many records to read on the first poll of a key. The limit shrinks by

@@ -244,6 +244,12 @@ printf '#!/bin/sh\nexec sleep 600\n' >hanging/crontab; chmod +x hanging/crontab`
 		}
 	}
 
+	// Under sudo -E, lockrun ignores the other user's config file, and so reads what cron's job reads.
+	h.mustRun("mkdir -p alice/.config; cp -r own/lockrun alice/.config; chown -R 4242 alice")
+	if report, _ := h.check("export HOME=$PWD/alice; unset XDG_CONFIG_HOME; " + checkSystem); !strings.Contains(report, "prdo") {
+		t.Errorf("with another user's home, --check reports %q", report)
+	}
+
 	// A binary outside the standard directories is no remedy, and applying the source file again
 	// corrects a converted line.
 	h.mustRun(`export XDG_STATE_HOME=/var/lib; echo '@daily true # lockrun: -b prod -k k' >jobs.cron; crontab -r

@@ -55,9 +55,9 @@ func (s *resolver) userFile() string {
 	return own
 }
 
-// UserFile returns the path of the user's config file that env selects, or "".
+// UserFile returns the path of the user's config file that this process would read with env, or "".
 func UserFile(env []string) string {
-	return configIn(func(name string) string { return Variable(env, name) })
+	return configIn(home.Own(func(name string) string { return Variable(env, name) }, os.Geteuid()))
 }
 
 func configIn(getenv func(string) string) string {

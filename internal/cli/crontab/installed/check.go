@@ -58,14 +58,15 @@ func (c Cron) identify(text, path string, env []string) (_ Crontab, isInstalled 
 }
 
 // readsOtherConfig reports whether the caller and its cron jobs read different config files: the
-// caller has named one, or has another HOME or XDG_CONFIG_HOME, as under sudo -E.
+// caller has named one, or has another HOME or XDG_CONFIG_HOME.
 func readsOtherConfig(o crontab.Options, env []string) bool {
+	callers, jobs := config.UserFile(env), config.UserFile([]string{"HOME=" + thisAccount(env).home})
+
 	named := cmp.Or(o.Jobs.Flags.Last("config"), config.Variable(env, "LOCKRUN_CONFIG"))
-	if named != "" && !crontab.SameFile(named, config.SystemFile) {
+	if named != "" && !crontab.SameFile(named, config.SystemFile) && !crontab.SameFile(named, jobs) {
 		return true
 	}
 
-	callers, jobs := config.UserFile(env), config.UserFile([]string{"HOME=" + thisAccount(env).home})
 	exists := func(path string) bool {
 		_, err := os.Stat(path)
 		return err == nil

@@ -228,14 +228,17 @@ func (s *resolver) firstProblem() error {
 
 // StoresOf returns the stores of a run with the given flags and environment, which may be another
 // user's. It reads the config files that such a run would read, but no password files.
-func StoresOf(flags Flags, env []string) ([]Store, error) { return storesOf(flags, env, "backend") }
+func StoresOf(flags Flags, env []string) ([]Store, error) {
+	stores, _, err := storesOf(flags, env, "backend")
+	return stores, err
+}
 
-// StoresAndFallbackOf is like StoresOf, but appends the run's fallback store, if it has one.
-func StoresAndFallbackOf(flags Flags, env []string) ([]Store, error) {
+// StoresAndFallbackOf is like StoresOf, but also returns the run's fallback store, or nil.
+func StoresAndFallbackOf(flags Flags, env []string) ([]Store, *Store, error) {
 	return storesOf(flags, env, "backend", "on-unavailable", "fallback")
 }
 
-func storesOf(flags Flags, env []string, options ...string) ([]Store, error) {
+func storesOf(flags Flags, env []string, options ...string) (_ []Store, fallback *Store, _ error) {
 	s := &resolver{
 		commandLine: commandLine{subcommand: wrappedRun, options: flags},
 		env:         env, variables: variableSettings(env), chosen: layer{}, cfg: defaults(),
@@ -248,11 +251,8 @@ func storesOf(flags Flags, env []string, options ...string) ([]Store, error) {
 	}
 	s.resolveStores()
 
-	switch {
-	case len(s.problems) > 0:
-		return nil, errors.New(s.problems[0].Text)
-	case s.cfg.Fallback != nil:
-		return append(s.cfg.Backends, *s.cfg.Fallback), nil
+	if len(s.problems) > 0 {
+		return nil, nil, errors.New(s.problems[0].Text)
 	}
-	return s.cfg.Backends, nil
+	return s.cfg.Backends, s.cfg.Fallback, nil
 }

@@ -24,46 +24,60 @@ func checkDefaultStore(row *config.Command, inv *invocation.Invocation) error {
 		return nil
 	}
 
-	evidence := invocation.Within(inv.Cfg.BackendTimeout, func(context.Context) string { return otherStoreInCrontabs(inv) })
+	found := invocation.Within(inv.Cfg.BackendTimeout, func(context.Context) otherStore { return otherStoreInCrontabs(inv) })
 	switch {
-	case evidence == "":
+	case found.evidence == "":
 		return nil
-	case mayHaveRunLocally(inv):
-		inv.UI.Warn("this command affects only the local store, but %s; to reach that job, select its store with --backend", evidence)
+	case found.mayBeIntended || mayHaveRunLocally(inv):
+		inv.UI.Warn("this command affects only the local store, but %s; to reach that job on every host, select its store with --backend", found.evidence)
 		return nil
 	}
 
-	inv.UI.Err("nothing was changed: no store is selected, but %s; select that store with --backend", evidence)
+	inv.UI.Err("nothing was changed: no store is selected, but %s; select that store with --backend", found.evidence)
 	return invocation.ErrFailed
 }
 
-// otherStoreInCrontabs names a crontab line and its store if no line that the command selects can
-// be using the default store. Otherwise, or if the command selects no line, it returns "".
-func otherStoreInCrontabs(inv *invocation.Invocation) (evidence string) {
+// otherStore is what the crontabs show about the stores of the selected jobs.
+type otherStore struct {
+	evidence string // names a line and its store
+
+	// mayBeIntended means that the default store can matter nevertheless. A line obeys the pauses of
+	// its fallback store, and a store has no record of the jobs that use a key as an additional key.
+	mayBeIntended bool
+}
+
+// otherStoreInCrontabs returns no evidence if the command selects no line, or a line that may have
+// the default store among its backends.
+func otherStoreInCrontabs(inv *invocation.Invocation) (found otherStore) {
 	lines, leftOut := installedLines(inv, crontab.LinesWithReboot)
 	if errors.Is(errors.Join(leftOut...), errOwnCrontab) {
-		return ""
+		return otherStore{}
 	}
 
 	isSelected := func(key string) bool {
 		return slices.Contains(inv.Cfg.Keys, key) || (len(inv.Cfg.Keys) == 0 && strings.HasPrefix(key, inv.Cfg.Prefix))
 	}
+
+	var selectsJob, hasLocalFallback bool
 	for _, l := range lines {
 		if !slices.ContainsFunc(l.keys(), isSelected) {
 			continue
 		}
 
-		stores := l.stores(inv.Env)
+		stores, fallback := l.stores(inv.Env)
 		if len(stores) == 0 || slices.ContainsFunc(stores, mayBeSQLite) {
-			return ""
+			return otherStore{}
 		}
 
-		// An additional key is no evidence, because the default store has no record of its use.
-		if evidence == "" && isSelected(l.Key) {
-			evidence = fmt.Sprintf("%s uses %s", l, stores[0].Shown())
+		selectsJob = selectsJob || isSelected(l.Key)
+		hasLocalFallback = hasLocalFallback || (fallback != nil && mayBeSQLite(*fallback))
+		if found.evidence == "" {
+			found.evidence = fmt.Sprintf("%s uses %s", l, stores[0].Shown())
 		}
 	}
-	return evidence
+
+	found.mayBeIntended = hasLocalFallback || !selectsJob
+	return found
 }
 
 // keys returns the line's key and its additional keys, because pausing any of them blocks the job.
@@ -75,29 +89,28 @@ func (l cronLine) keys() []string {
 	return keys
 }
 
-// stores returns the stores whose pauses l obeys under cron, or nil if they are unknown.
-func (l cronLine) stores(callerEnv []string) []config.Store {
+// stores returns the backends that l uses under cron, or nil if they are unknown, and its fallback
+// store if it may have one.
+func (l cronLine) stores(callerEnv []string) (stores []config.Store, fallback *config.Store) {
 	if !l.showsStores() {
-		return nil
+		return nil, nil
 	}
 
 	if account, err := installed.AccountOf(l.User, callerEnv); err == nil {
 		vars := l.cron.Variables(account, l.in, l.Variables(), callerEnv)
-		if stores, err := config.StoresAndFallbackOf(l.Flags, vars.Env()); err == nil {
-			return stores
+		if stores, fallback, err := config.StoresAndFallbackOf(l.Flags, vars.Env()); err == nil {
+			return stores, fallback
 		}
 	}
 
-	// Without the job's account or config files, the URLs in the line are still known, but a fallback
-	// store is not.
-	if l.Flags["on-unavailable"] != nil {
-		return nil
-	}
-	var stores []config.Store
+	// Without the job's account or config files, the URLs in the line are still known.
 	for _, value := range l.Flags["backend"] {
 		stores = append(stores, config.Store{URL: value})
 	}
-	return stores
+	if l.Flags.Last("on-unavailable") == "fallback" || !l.Literal("on-unavailable") {
+		fallback = &config.Store{URL: l.Flags.Last("fallback")}
+	}
+	return stores, fallback
 }
 
 // mayBeSQLite is also true for the default store and for an undefined name, which have no URL.

@@ -22,7 +22,7 @@ var doneRow = &config.Command{
 		"To undo this, use lockrun forget KEY --run-id ID.\n" +
 		"The command also acknowledges the run id's duplicates. Without --run-id, it only acknowledges duplicates of runs that had no run id.\n" +
 		"Exits 75 if that run still holds the key, and 1 if the key appears to be mistyped, " +
-		"or if no store is selected although the job's crontab line uses a shared store and the job has not run on the local store.",
+		"or if no store is selected although the job's crontab line uses only shared stores and the job has not run on the local store.",
 
 	Access:  config.Writes,
 	Options: "run-id reason holder", FlagsOnly: "run-id",

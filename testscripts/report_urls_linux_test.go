@@ -22,7 +22,8 @@ func TestReportURLsAreOverwrittenInArguments(t *testing.T) {
 	defer server.Close()
 
 	h := newHost(t, "sqlite://"+t.TempDir()+"/db", "SECRET").with("KUBERNETES_SERVICE_HOST=127.0.0.1")
-	c := h.hold(t.Name(), 0, "--ping", server.URL+"/ping-SECRET", "--pushgateway="+server.URL+"/push-SECRET", "-trace", server.URL+"/trace-SECRET")
+	c := h.hold(t.Name(), 0, "--ping", server.URL+"/ping-SECRET", "--pushgateway="+server.URL+"/push-SECRET", "-trace", server.URL+"/trace-SECRET",
+		"--metrics-file", h.file("lockrun.prom")) // or root's counters would go to the default store's directory
 	pid := c.cmd.Process.Pid
 
 	for _, pid := range processTree(pid) {

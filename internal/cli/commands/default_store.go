@@ -29,7 +29,7 @@ func checkDefaultStore(row *config.Command, inv *invocation.Invocation) error {
 	case found.evidence == "":
 		return nil
 	case found.mayBeIntended || mayHaveRunLocally(inv):
-		inv.UI.Warn("this command affects only the local store, but %s; to reach that job on every host, select its store with --backend", found.evidence)
+		inv.UI.Warn("this command affects only the local store, but %s; to reach that job, also run the command with that line's store options", found.evidence)
 		return nil
 	}
 

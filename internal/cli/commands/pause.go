@@ -21,7 +21,7 @@ var pauseRow = &config.Command{
 	Name: "pause", Args: "KEY|--all|--prefix P|--host NAME", MaxArgs: 1,
 	Help: "skip future runs of a key; a running job continues",
 	Long: "With --host, pause drains one host instead: that host stops starting jobs, while the other hosts continue to run them.\n" +
-		"Exits 1 if no store is selected although the jobs' crontab lines use only shared stores, unless such a job has run on the local store.",
+		"Exits 1 if no store is selected although the jobs' crontab lines use only shared stores, unless a selected job has run on the local store.",
 
 	Access:  config.Writes,
 	Options: "wait holder all prefix host for reason", FlagsOnly: "wait prefix",

@@ -47,8 +47,8 @@ func testCronJob(h *host, k *testserver.Kubernetes) {
 	args := p.args(h.program("order-reconcile", "echo reconciled $LOCKRUN_RUN_ID; exit ${CODE:-0}"))
 	option := func(name string) string { return args[slices.Index(args, name)+1] }
 
-	starts := k.Kubectl("get", "-n", "shop", "cronjob/order-reconcile", "-o", "jsonpath={.spec.schedule} {.spec.timeZone}")
-	if starts != option("--schedule")+" Etc/UTC" {
+	starts := k.Kubectl("get", "-n", "shop", "cronjob/order-reconcile", "-o", "jsonpath=CRON_TZ={.spec.timeZone} {.spec.schedule}")
+	if starts != option("--schedule") {
 		h.t.Errorf("--schedule is %q, but the CronJob's schedule is %q", option("--schedule"), starts)
 	}
 
